@@ -33,6 +33,7 @@ import { Reads } from './reads.js';
 import type { ReplicaOptions } from './replica-options.js';
 import { Replies } from './replies.js';
 import { Checkpoint } from './snapshots/checkpoint.js';
+import { IdleEntries } from './snapshots/idle-entries.js';
 import { LogSpace } from './snapshots/log-space.js';
 import { Pace } from './snapshots/pace.js';
 import { StorageMaintenance } from './storage-maintenance.js';
@@ -65,6 +66,7 @@ export interface ReplicaComponents {
   readonly leases: LeaseExpiry;
   readonly proposer: Proposer;
   readonly writeHold: WriteHold;
+  readonly idleEntries: IdleEntries;
   readonly gate: ReadGate;
   readonly lockNotifier: LockNotifier;
   readonly sender: PeerSender;
@@ -118,12 +120,11 @@ export function createComponents(
   const onReadable = (): void => changes.publish();
   const gate = new ReadGate({ ...options, expiry: leases, proposer, onReadable });
 
-  // Lock notifications and Raft messages.
+  // Lock notifications.
   const lockNotifier = new LockNotifier(replies, options.clock.run, gateway, bounds);
   machine.onLockUpdate = (request, state) => {
     if (leader.isSelf) lockNotifier.add(request, state);
   };
-  const sender = new PeerSender(options, wakes, pace);
 
   return {
     leader,
@@ -148,8 +149,9 @@ export function createComponents(
     leases,
     proposer,
     writeHold: new WriteHold(parts),
+    idleEntries: new IdleEntries({ raft, applier, checkpoint, proposer }),
     gate,
     lockNotifier,
-    sender,
+    sender: new PeerSender(options, wakes, pace),
   };
 }

@@ -44,7 +44,10 @@ export function tailOf(log: StoredLog, entriesMax: number): LogTail {
   const reader = new BatchReader();
   const entries = Array.from({ length: log.lastIndex - first + 1 }, (_, position) => {
     const index = first + position;
-    return { term: log.termAt(index) ?? 0, text: entryText(log.payload(index), reader) };
+    const term = log.termAt(index) ?? 0;
+    // §8: a new leader begins its term with a no-op entry.
+    const noOpText = log.termAt(index - 1) === term ? 'no-op' : 'new term';
+    return { term, text: entryText(log.payload(index), reader) ?? noOpText };
   });
   return { first, entries };
 }
@@ -72,9 +75,9 @@ export function entryOfBatch(
   return undefined;
 }
 
-function entryText(payload: StoredPayload, reader: BatchReader): string {
-  // §8: a new leader begins its term with a no-op entry.
-  if (payload.start === payload.end) return 'new term';
+/** Returns `undefined` for an entry without a payload. */
+function entryText(payload: StoredPayload, reader: BatchReader): string | undefined {
+  if (payload.start === payload.end) return undefined;
   if (isConfiguration(payload)) return configurationText(decodeConfiguration(payload));
   let commands = 0;
   let only = '';

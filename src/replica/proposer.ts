@@ -159,6 +159,12 @@ export class Proposer {
     return undefined;
   }
 
+  /** Proposes an entry without commands, unless the cluster is closing or the log is full. */
+  proposeNoOp(): void {
+    const { space, raft } = this.#parts;
+    if (!this.isSealed && space.hasSpaceFor(0, 'add')) raft.propose(new Uint8Array());
+  }
+
   /**
    * Adds the clock batch. The buffer is empty at this point, because the term is new or the last
    * entry was rejected.

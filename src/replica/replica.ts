@@ -55,6 +55,7 @@ import type { ReplicaOptions } from './replica-options.js';
 import type { Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import type { ExportStream } from './snapshots/export-stream.js';
+import type { IdleEntries } from './snapshots/idle-entries.js';
 import type { LogSpace } from './snapshots/log-space.js';
 import { costOf, type Pace } from './snapshots/pace.js';
 import type { StorageMaintenance } from './storage-maintenance.js';
@@ -102,6 +103,7 @@ export class Replica {
   readonly #wakes: Wakes;
   readonly #space: LogSpace;
   readonly #checkpoint: Checkpoint;
+  readonly #idleEntries: IdleEntries;
   readonly #storageMaintenance: StorageMaintenance;
   readonly #notices: PendingNotices;
   readonly #applier: Applier;
@@ -151,6 +153,7 @@ export class Replica {
     this.#wakes = components.wakes;
     this.#space = components.space;
     this.#checkpoint = components.checkpoint;
+    this.#idleEntries = components.idleEntries;
     this.#storageMaintenance = components.storageMaintenance;
     this.#notices = components.notices;
     this.#applier = components.applier;
@@ -227,7 +230,9 @@ export class Replica {
     if (this.#storageMaintenance.isDue || waiting > 0 || this.#wakes.hasPendingWakes || isPaced)
       return 1;
     const { ticks, dueTicks: raftDueTicks } = this.#raft;
-    const dueTicks = Number.isFinite(raftDueTicks) ? raftDueTicks : this.#checkpoint.dueTicks;
+    const dueTicks = Number.isFinite(raftDueTicks)
+      ? raftDueTicks
+      : Math.min(this.#checkpoint.dueTicks, this.#idleEntries.dueTicks);
     return this.#leader.isSelf ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 
@@ -434,6 +439,7 @@ export class Replica {
     this.#forwards.failOlderThan(oldest);
     this.#reads.abortOlderThan(oldest);
     this.#notices.tick(this.clock.tickedMs);
+    this.#idleEntries.tick();
     this.watches.retryHoldRequests(this.#raft.ticks);
     const { pace } = this;
     pace.tick(this.#raft, this.#waitsForBudget);

@@ -71,6 +71,8 @@ const exhaustedCalls = 110;
 export interface DiskOwner {
   /** Runs an action on the write-ahead log. Any error puts the storage into a failed state. */
   useLog<T>(action: (wal: Wal) => T): T;
+  /** The sizes of the log's files. Unlike `useLog`, this also works once the storage is closed. */
+  logSizes(): Pick<Wal, 'olderBytes' | 'fileBytes'>;
   snapshotBytes(): number;
   snapshotIndex(): number;
   /** The approximate bytes of log entries between two snapshots, or Infinity if not known yet. */
@@ -129,6 +131,13 @@ export class DiskSpace implements DiskUsage {
   get neededBytes(): number {
     const owner = this.#owner;
     return owner.snapshotBytes() + owner.useLog((wal) => wal.bytesAfter(owner.snapshotIndex()));
+  }
+
+  get excessBytes(): number {
+    const sizes = this.#owner.logSizes();
+    // The current and the spare segment can only shrink if their size is not fixed.
+    if (this.segments.lengthOfNext === undefined) return sizes.olderBytes;
+    return Math.max(0, sizes.fileBytes - 2 * segmentBytes.first);
   }
 
   get hasLeftovers(): boolean {
@@ -274,7 +283,6 @@ export class DiskSpace implements DiskUsage {
    */
   #leaveOversizedSegment(): boolean {
     const bytesMax = 2 * this.#enoughBytes;
-    if (bytesMax >= segmentBytes.first) return false;
     return this.#owner.useLog((wal) => wal.shorten({ bytesMax, spaceBytes: this.reserveBytes }));
   }
 

@@ -120,6 +120,7 @@ class FileStorage implements Storage {
         this.#assertUsable();
         return this.#attempt('preparing the log', () => action(this.#wal));
       },
+      logSizes: () => this.#wal,
       snapshotBytes: () => this.#snapshotBytes,
       snapshotIndex: () => this.log.snapshotIndex,
       intervalBytes: () => Math.max(this.#intervalBytes, this.log.usage.logBytes),

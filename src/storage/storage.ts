@@ -65,6 +65,8 @@ export interface DiskUsage {
   readonly replacedBytes: number;
   /** The size of the files that recovery needs: the newest snapshot and the segments after it. */
   readonly neededBytes: number;
+  /** The size of the log's files, including the spare segment, beyond what a short log takes. */
+  readonly excessBytes: number;
   /**
    * Space at the end of the log that is reserved for votes and deletes. New data must not use it.
    */

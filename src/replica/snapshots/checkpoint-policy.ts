@@ -25,8 +25,11 @@ export interface CheckpointInputs {
    * would soon have to save again.
    */
   readonly boundsReplay: boolean;
-  /** Whether a high write rate may postpone a snapshot. False if the user set `checkpointBytes`. */
-  readonly mayPostpone: boolean;
+  /**
+   * Whether a high write rate may postpone a snapshot, and an idle period may bring one forward.
+   * False if the user set `checkpointBytes`.
+   */
+  readonly followsLoad: boolean;
   /** The size of the last snapshot. `nextBytes` is the estimated size of the next one. */
   readonly lastBytes: number;
   readonly nextBytes: number;
@@ -34,6 +37,10 @@ export interface CheckpointInputs {
   readonly peakBytes: number;
   /** The ticks since the last checkpoint attempt finished. */
   readonly ticksSinceCheckpoint: number;
+  /** The ticks since an entry was last applied. */
+  readonly idleTicks: number;
+  /** Whether the log keeps entries that the last snapshot covers, because a member lacks them. */
+  readonly hasTrailingEntries: boolean;
   /**
    * Present if the last attempt ran out of space. `isChanged` is true if entries were applied since
    * it began.
@@ -65,12 +72,14 @@ interface DiskInputs {
   readonly freeBytes: number;
   readonly replacedBytes: number;
   readonly neededBytes: number;
+  readonly excessBytes: number;
 }
 
 /**
  * The ticks to wait after a checkpoint before starting another, by reason: retrying after running
  * out of space (`failure`), freeing disk space (`relief`), measuring a custom state machine
- * (`measure`), shortening replay (`replay`), and at a high write rate (`burst`).
+ * (`measure`), shortening replay (`replay`), and at a high write rate (`burst`). `idle` counts from
+ * the last entry instead, and applies to shrinking the files of an idle node.
  */
 export const pauseTicks = {
   failure: 50,
@@ -78,6 +87,7 @@ export const pauseTicks = {
   measure: 100,
   replay: 100,
   burst: 1_000,
+  idle: 300,
 } as const;
 
 const mebi = 2 ** 20;
@@ -98,6 +108,11 @@ const burstBytesMin = 4 * mebi;
  * use follows the stored data. A state below 512 KiB counts as that large.
  */
 const burstLog = { bytesPerStateByte: 32, stateBytesMin: mebi / 2 } as const;
+/**
+ * An idle node shrinks its log files if their excess is more than this many snapshots, plus this
+ * fraction of `checkpointBytes`. Two segments may be twice as large as a snapshot even afterwards.
+ */
+const idleSlack = { snapshots: 4, checkpointFraction: 1 / 4 } as const;
 /** A state of this size or more is never saved just to shorten replay. */
 const largeStateBytes = 8 * mebi;
 /** The least disk space that a snapshot must free to be worth writing for that purpose. */
@@ -198,7 +213,20 @@ export function ticksUntilLogSave(facts: CheckpointInputs): number {
   if (unsaved.entries >= capacity.entries / 4) return 0;
   if (unsaved.bytes >= Math.max(checkpointBytes, capacity.bytes / 4)) return 0;
   const isLong = unsaved.bytes >= Math.max(checkpointBytes, 2 * lastBytes);
-  return Math.max(isLong ? 0 : ticksUntilReplaySave(facts), postponedTicks(facts));
+  const ticks = Math.max(isLong ? 0 : ticksUntilReplaySave(facts), postponedTicks(facts));
+  if (unsaved.entries === 0 || !hasExcessFiles(facts)) return ticks;
+  return Math.min(ticks, Math.max(0, pauseTicks.idle - facts.idleTicks));
+}
+
+/**
+ * Whether the log's files are far larger than the state, and further snapshots would shrink them. A
+ * nearly full disk has its own rules.
+ */
+export function hasExcessFiles(facts: CheckpointInputs): boolean {
+  const { disk, followsLoad, hasTrailingEntries, lastBytes, nextBytes, checkpointBytes } = facts;
+  if (disk === undefined || disk.isScarce || !followsLoad || hasTrailingEntries) return false;
+  const snapshotsBytes = idleSlack.snapshots * Math.max(lastBytes, nextBytes);
+  return disk.excessBytes > snapshotsBytes + idleSlack.checkpointFraction * checkpointBytes;
 }
 
 /**
@@ -208,8 +236,8 @@ export function ticksUntilLogSave(facts: CheckpointInputs): number {
  * only while that log is in proportion to the state.
  */
 function postponedTicks(facts: CheckpointInputs): number {
-  const { mayPostpone, unsaved, capacity, ticksSinceCheckpoint, disk } = facts;
-  if (!mayPostpone || disk === undefined || unsaved.bytes < burstBytesMin) return 0;
+  const { followsLoad, unsaved, capacity, ticksSinceCheckpoint, disk } = facts;
+  if (!followsLoad || disk === undefined || unsaved.bytes < burstBytesMin) return 0;
   const stateBytes = Math.max(burstLog.stateBytesMin, stateBytesOf(facts));
   if (unsaved.bytes >= burstLog.bytesPerStateByte * stateBytes) return 0;
   if (disk.isScarce || disk.freeBytes < 4 * capacity.bytes) return 0;

@@ -18,6 +18,7 @@ import type { ReplicaParts } from '../replica-options.js';
 import {
   type CheckpointInputs,
   changesBytes,
+  hasExcessFiles,
   isCheckpointDue,
   isWorthSavingAtClose,
   pauseTicks,
@@ -74,6 +75,7 @@ export class Checkpoint {
   #mustMeasure = false;
   #peakBytes = 0;
   #isCatchingUp = false;
+  #appliedAtTick = 0;
 
   constructor(parts: CheckpointParts) {
     this.#parts = parts;
@@ -101,6 +103,16 @@ export class Checkpoint {
     const reliefTicks = pauseTicks.relief - this.#ticksSinceCheckpoint;
     if (reliefTicks > 0 && this.#parts.storage.disk !== undefined) return reliefTicks;
     return ticksUntilLogSave(this.#policyInputs) || Number.POSITIVE_INFINITY;
+  }
+
+  /** The ticks since an entry was last applied. */
+  get idleTicks(): number {
+    return this.#parts.raft.ticks - this.#appliedAtTick;
+  }
+
+  /** Whether further checkpoints would make the log's files much smaller. */
+  get hasExcessFiles(): boolean {
+    return !this.#parts.limits.isIncomplete && hasExcessFiles(this.#policyInputs);
   }
 
   /** Whether the state is being saved or exported. */
@@ -146,6 +158,7 @@ export class Checkpoint {
 
   /** Records that an entry was applied. */
   recordApplied(byteLength: number, commands: number): void {
+    this.#appliedAtTick = this.#parts.raft.ticks;
     this.#unsaved.commands += commands;
     this.#unsaved.entries += 1;
     this.#unsaved.bytes += byteLength;
@@ -271,11 +284,13 @@ export class Checkpoint {
       isCrowded: space.isCrowded,
       checkpointBytes: limits.checkpointBytes,
       boundsReplay: limits.boundsReplay === true && !this.#isCatchingUp,
-      mayPostpone: limits.boundsReplay === true,
+      followsLoad: limits.boundsReplay === true,
       lastBytes: storage.usage.snapshotBytes,
       nextBytes: this.snapshotBytes,
       peakBytes: this.#peakBytes,
       ticksSinceCheckpoint: this.#ticksSinceCheckpoint,
+      idleTicks: this.idleTicks,
+      hasTrailingEntries: storage.log.firstIndex <= storage.log.snapshotIndex,
       failure: this.#hasFailed ? { isChanged } : undefined,
       hasTransfer: raft.transfer !== undefined,
       mustMeasure: this.#mustMeasure,

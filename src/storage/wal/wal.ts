@@ -234,6 +234,11 @@ export class Wal implements Disposable {
     return this.#segments.reduce((sum, { byteLength }) => sum + byteLength, -this.#segmentBytes);
   }
 
+  /** The total size of all segments, including the spare one. */
+  get fileBytes(): number {
+    return this.olderBytes + this.#segmentBytes + this.spare.byteLength;
+  }
+
   /** The total size of the segments that contain entries after `index`. */
   bytesAfter(index: number): number {
     const later = this.#segments.filter(({ highestIndex }) => highestIndex > index);

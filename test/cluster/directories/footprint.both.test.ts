@@ -1,5 +1,5 @@
-/** A closed store takes about as much of the disk as its data, and a small one keeps little log. */
-import { readdirSync, statSync } from 'node:fs';
+/** A closed or idle store takes little more disk space than its data, and a small one keeps little log. */
+import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
 import { openFileStorage } from '../../../src/storage/index.js';
@@ -131,4 +131,30 @@ soak('idle nodes wake up to save what came in batches just after a save', async 
   await burst();
 
   await t.notThrowsAsync(until(() => savedByAll() > first));
+});
+
+soak('an idle store shrinks, and every node still survives a damaged snapshot', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, requestTimeoutMs: 600_000 });
+  const nodes = ['n1', 'n2', 'n3'];
+  const logMibsOf = (id: string): number =>
+    filesOf(join(dataDir, id), '.wal')
+      .map((name) => statSync(join(dataDir, id, name), { throwIfNoEntry: false })?.size ?? 0)
+      .reduce((sum, size) => sum + size / mib, 0);
+  for (let round = 0; round < 4; round += 1) await churn(cluster);
+  await cluster.waitForConverged();
+  t.true(nodes.some((id) => logMibsOf(id) > 8));
+
+  await until(() => nodes.every((id) => logMibsOf(id) < 8));
+
+  for (const id of nodes) await cluster.crash(id, { restart: false });
+  await cluster.close();
+  for (const id of nodes) {
+    const snapshots = filesOf(join(dataDir, id), '.snapshot').sort();
+    // The crash may have come just before a third snapshot was deleted.
+    t.true(snapshots.length >= 2);
+    truncateSync(join(dataDir, id, snapshots.at(-1)), 100);
+  }
+  await using reopened = await createCluster({ dataDir, requestTimeoutMs: 600_000 });
+  t.is(await reopened.get('status'), '99'.padEnd(100_000));
 });

@@ -13,6 +13,7 @@ const disk = {
   freeBytes: 2 ** 40,
   replacedBytes: 0,
   neededBytes: 0,
+  excessBytes: 0,
 };
 const calm: CheckpointInputs = {
   unsaved: { entries: 1, commands: 1, bytes: 100 },
@@ -20,11 +21,13 @@ const calm: CheckpointInputs = {
   isCrowded: false,
   checkpointBytes: 16 * mib,
   boundsReplay: false,
-  mayPostpone: false,
+  followsLoad: false,
   lastBytes: mib,
   nextBytes: mib,
   peakBytes: mib,
   ticksSinceCheckpoint: 1_000,
+  idleTicks: 0,
+  hasTrailingEntries: false,
   failure: undefined,
   hasTransfer: false,
   mustMeasure: false,
@@ -41,9 +44,11 @@ const writes = (entries: number, commands: number) => ({
 const singles = { ...tiny, ...writes(2_000, 2_000), ticksSinceCheckpoint: 1 };
 const batches = { ...tiny, ...writes(20, 20_000) };
 /** 15 MiB within two seconds, with the default options. */
-const burst = { ...tiny, ...after(15), mayPostpone: true, ticksSinceCheckpoint: 200 };
+const burst = { ...tiny, ...after(15), followsLoad: true, ticksSinceCheckpoint: 200 };
 /** The same for 16 MiB, which would be due for a snapshot in any case at a lower rate. */
 const longBurst = { ...burst, ...after(16), nextBytes: 4 * mib };
+/** Three seconds without writes, and log files that exceed four snapshots by 5 MiB. */
+const idle = { followsLoad: true, idleTicks: 300, disk: { ...disk, excessBytes: 9 * mib } };
 
 const running: Record<string, [Partial<CheckpointInputs>, boolean]> = {
   'a short log': [after(15), false],
@@ -66,6 +71,13 @@ const running: Record<string, [Partial<CheckpointInputs>, boolean]> = {
     { ...tiny, ...writes(60_000, 1_000_000), nextBytes: 8 * mib },
     false,
   ],
+  'large log files on an idle node': [idle, true],
+  'those files shortly after a write': [{ ...idle, idleTicks: 299 }, false],
+  'those files right after a burst': [{ ...burst, ...idle }, true],
+  'those files beside a larger state': [{ ...idle, nextBytes: 2 * mib }, false],
+  'those files with nothing to save': [{ ...idle, ...writes(0, 0) }, false],
+  'those files while a follower needs them': [{ ...idle, hasTrailingEntries: true }, false],
+  'those files and a stated checkpointBytes': [{ ...idle, followsLoad: false }, false],
   'a burst of writes': [burst, false],
   'that burst ten seconds after the last save': [{ ...burst, ticksSinceCheckpoint: 1_000 }, true],
   'that burst when it reaches 16 MiB beside a tiny state': [{ ...burst, ...after(16) }, true],
@@ -74,7 +86,7 @@ const running: Record<string, [Partial<CheckpointInputs>, boolean]> = {
   'that burst beside a larger state': [{ ...longBurst, ...after(63) }, false],
   'that burst when it fills a quarter of the log': [{ ...longBurst, ...after(64) }, true],
   'that burst in a crowded log': [{ ...longBurst, ...after(32), isCrowded: true }, true],
-  'that burst and a stated checkpointBytes': [{ ...longBurst, mayPostpone: false }, true],
+  'that burst and a stated checkpointBytes': [{ ...longBurst, followsLoad: false }, true],
   'that burst in memory': [{ ...burst, disk: undefined }, true],
   'that burst on a small disk': [{ ...burst, disk: { ...disk, freeBytes: 900 * mib } }, true],
   'that burst on a scarce disk': [{ ...burst, disk: { ...disk, isScarce: true } }, true],

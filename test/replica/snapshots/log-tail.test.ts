@@ -21,6 +21,7 @@ const atomic: Command = { kind: 'atomic', key: '' };
 test('each log entry is summarized in a few words', (t) => {
   const cases: readonly (readonly [Batch[], string])[] = [
     [[], 'new term'],
+    [[], 'no-op'],
     [[{ commands: [] }], 'time'],
     [[{ commands: [register] }], 'new client'],
     [[{ commands: [set('seats/12', 'Ann')] }], 'set seats/12'],
