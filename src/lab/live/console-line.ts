@@ -10,7 +10,8 @@ import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import { stringEnd } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
-import { beginsAsJson, isExact, parseValue } from '../values/value-parser.js';
+import { jsonOfValue } from '../values/value-json.js';
+import { beginsAsJson, isExact, parseJson, parseValue } from '../values/value-parser.js';
 
 /** The part of a line after the command. */
 export interface Arguments {
@@ -22,6 +23,7 @@ export interface Arguments {
 }
 
 export const quotingAdvice = 'If the key contains spaces, put it in double quotes.';
+const asString = 'put it in double quotes';
 
 export function splitCommand(line: string): {
   readonly name: string;
@@ -82,7 +84,32 @@ export function valueIn({ key, isQuoted, rest }: Arguments, codec: CodecName): u
         'Put a key or a value that contains spaces in double quotes.',
     );
   }
-  return parseValue(rest, { codec, asString: 'put it in double quotes' });
+  if (codec === 'bytes') return bytesIn(rest);
+  // `get` prints these numbers as bare words, which would otherwise be stored as strings.
+  if (/^(?:NaN|-?Infinity|-?\d+n)$/.test(rest)) throw ambiguousNumber(rest, codec);
+  return parseValue(rest, { codec, asString });
+}
+
+/** Returns the value for a store with the `bytes` codec: text as UTF-8, or tagged binary data. */
+function bytesIn(text: string): Uint8Array {
+  const value = beginsAsJson(text) ? parseJson(text, { codec: 'bytes', asString }) : text;
+  if (typeof value === 'string') return Buffer.from(value);
+  if (value instanceof Uint8Array) return value;
+  throw invalidInput(
+    "The store's 'bytes' codec cannot store an object or an array. To store the JSON as text, " +
+      'put it in double quotes, and write each double quote inside it as \\".',
+  );
+}
+
+function ambiguousNumber(word: string, codec: CodecName): RaftError {
+  const number = word.endsWith('n') ? BigInt(word.slice(0, -1)) : Number(word);
+  const advice =
+    codec === 'json'
+      ? "The store's 'json' codec has no such number."
+      : `To store the number, write ${jsonOfValue(number)}.`;
+  return invalidInput(
+    `The value ${describe(word)} is ambiguous. ${advice} To store it as plain text, ${asString}.`,
+  );
 }
 
 /** Returns the amount of an `increment` command. */

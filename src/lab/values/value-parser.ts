@@ -48,14 +48,6 @@ export function parseValue(text: string, options: Required<ParseOptions>): unkno
     const quotes = text.startsWith("'") ? 'single' : 'curly';
     throw ambiguous(`It looks like JSON in ${quotes} quotes. To store it as JSON, remove them.`);
   }
-  if (/^(?:NaN|-?Infinity|-?\d+n)$/.test(text)) {
-    const number = text.endsWith('n') ? BigInt(text.slice(0, -1)) : Number(text);
-    throw ambiguous(
-      options.codec === 'json'
-        ? "The store's 'json' codec has no such number."
-        : `To store the number, write ${jsonOfValue(number)}.`,
-    );
-  }
   if (tryOrUndefined(() => JSON.parse(text) as unknown) === undefined) return text;
   const value = parseJson(text, options);
   if (jsonOfValue(value) === text) return value;

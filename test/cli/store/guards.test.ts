@@ -51,6 +51,15 @@ test.serial('internal keys change only with --allow-internal, even in a range @s
   t.like(await place.run('delete', '--prefix', 'b'), { exitCode: 0, stdout: '0\n' });
 });
 
+test.serial('a range whose bound is a key of the maximum length is deleted @slow', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const longest = 'k'.repeat(1_024);
+  await cluster.set(longest, 1);
+
+  t.like(await place.run('delete', '--lte', longest), { exitCode: 0, stdout: '1\n' });
+});
+
 test.serial('a star that matches nothing is explained on standard error @slow', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();

@@ -98,7 +98,11 @@ test('set takes JSON as JSON, and other words as text', (t) => {
     ['42', '42', { form: 'text' }],
     ['1.10', 1.1, { form: 'json' }],
     ['[0.10000000000000001, 1e21, 1152921504606846976, 0e5, 1.50]', [0.1, 1e21, 2 ** 60, 0, 1.5]],
-    ['NaN', 'NaN', { form: 'text' }],
+    ['NaN', 'NaN'],
+    ['Infinity', 'Infinity'],
+    ['10n', '10n'],
+    ["'tis Ann's", "'tis Ann's"],
+    ["'quoted'", "'quoted'"],
     ['01234', '01234'],
     ['', ''],
     ['null', null],
@@ -118,7 +122,7 @@ test('set rejects an argument that would be stored as a different value', (t) =>
   const words = [
     ...['{"a":1', '{a:1}', '1.10', '12e45', ' 1', '12345678901234567890', '[9007199254740993]'],
     ...['[9007199254740993.0]', '[9.007199254740993e15]', '[0.12345678901234567890]', '[1e-400]'],
-    ...['NaN', '-Infinity', '10n', '{"a":1,"a":2}', `'{"a":1}'`],
+    ...['{"a":1,"a":2}', `'{"a":1}'`],
     ...['[1e999]', '{"$balsa":"Date","value":"2026-02-31"}', '{"$balsa":"Map","value":1}'],
     ...['{"$balsa":"undefined","value":null}', `${'['.repeat(9_000)}${']'.repeat(9_000)}`],
   ];
@@ -126,6 +130,14 @@ test('set rejects an argument that would be stored as a different value', (t) =>
   for (const word of words) t.throws(() => stored(word), { code: 'RAFT_INVALID_OPTION' }, word);
   t.throws(() => stored('', { bytes: Buffer.of(0xff) }), { message: /not valid UTF-8/ });
   t.throws(() => stored('a', { form: 'bytes' }, 'json'), { message: /'json' codec/ });
+});
+
+test('with the bytes codec, set stores the output of get only if a flag says how', (t) => {
+  const word = jsonOfStored(Buffer.from('hi'), 'bytes');
+
+  t.throws(() => stored(word, {}, 'bytes'), { code: 'RAFT_INVALID_OPTION', message: /--json/ });
+  t.deepEqual(stored(`${word}\n`, { form: 'json', isPiped: true }, 'bytes'), Buffer.from('hi'));
+  t.deepEqual(stored(word, { form: 'text' }, 'bytes'), Buffer.from(word));
 });
 
 test('a key is printed safely on one line, and --quoted reads it back', (t) => {

@@ -81,6 +81,23 @@ test.serial('a key can be typed as "keys" prints it, and set keeps its lease', a
   t.is(await cluster.count(), keys.length);
 });
 
+test.serial('with the bytes codec, set stores text as UTF-8', async (t) => {
+  await using cluster = await createCluster({ size: 1, threads: 0, codec: 'bytes' });
+  using terminal = new Console(cluster, () => {});
+  const cases = [
+    ['grüß', 'grüß'],
+    ['1.10', '1.10'],
+    ['"{\\"a\\": 1}"', '{"a": 1}'],
+    ['{"$balsa":"Buffer","value":"aGk="}', 'hi'],
+  ] as const;
+
+  for (const [typed, text] of cases) {
+    await terminal.run('n1', `set k ${typed}`);
+    t.deepEqual(await cluster.get('k'), Buffer.from(text));
+  }
+  await t.throwsAsync(terminal.run('n1', 'set k {"a": 1}'), { message: /in double quotes/ });
+});
+
 test.serial('a watch reports each change', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const changes: string[] = [];

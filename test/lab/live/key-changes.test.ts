@@ -49,6 +49,8 @@ test.serial('a value is read-only if it is too long, or text would lose part of 
     t.like(await cluster.entry('k'), { revision });
   }
   t.is(draftOf({ id: 2 ** 63 }, 'json').form, 'read-only');
+  t.is(draftOf([-1e21], 'json').form, 'read-only');
+  t.is(draftOf({ atMicroseconds: 1_700_000_000_000_000 }, 'json').form, 'json');
   t.is(draftOf({ $balsa: 0.1 + 0.2 }, 'json').form, 'json');
 });
 

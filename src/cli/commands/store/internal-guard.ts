@@ -2,7 +2,6 @@
  * Keeps `balsa set` and `balsa delete` away from the internal keys of queues, caches and
  * idempotency records, unless the user passes `--allow-internal`.
  */
-import { spanOf } from '../../../api/key-range.js';
 import type { KeyRange, Store } from '../../../api/store.js';
 import type { RaftError } from '../../../base/errors.js';
 import { flag, optionError } from '../../../base/options/options.js';
@@ -38,21 +37,25 @@ export async function checkRange(
   range: KeyRange,
   signal: AbortSignal,
 ): Promise<void> {
-  const span = spanOf(range);
-  for (const [owner, prefix] of Object.entries(internalPrefixes) as [KeyOwner, string][]) {
-    // Idempotency records are hidden from a range that starts before them.
-    if (owner === 'once' && Buffer.compare(span.start, spanOf({ prefix }).start) < 0) continue;
-    const overlap = { prefix, gte: span.start, ...(span.end && { lt: span.end }) };
-    for await (const key of store.keys(overlap, { limit: 1, signal })) {
+  const own = String(range.prefix ?? '');
+  const overlaps = [internalPrefixes.queue, internalPrefixes.cache]
+    .filter((prefix) => prefix.startsWith(own))
+    .map((prefix) => ({ ...range, prefix }));
+  // The first key of the whole range shows whether the range lies inside an internal prefix. That
+  // includes the idempotency records, which are hidden from a range that starts before them.
+  for (const part of [...overlaps, range]) {
+    for await (const key of store.keys(part, { limit: 1, signal })) {
+      const owner = ownerOf(key);
+      if (owner === undefined) continue;
       const subject = `Nothing was deleted. The range includes ${formatKey(key)}, which is`;
-      throw refusal(subject, owner);
+      throw refusal(subject, owner, 'Choose a range without such keys. ');
     }
   }
 }
 
-function refusal(subject: string, owner: KeyOwner): RaftError {
+function refusal(subject: string, owner: KeyOwner, advice = ''): RaftError {
   const message =
-    `${subject} ${ownerPhrases[owner]}. Use "${commands[owner]}" to manage such keys, or add ` +
-    '--allow-internal to change them anyway.';
+    `${subject} ${ownerPhrases[owner]}. ${advice}Use "${commands[owner]}" to manage internal ` +
+    'keys, or add --allow-internal to change them anyway.';
   return optionError('the key', message);
 }

@@ -68,6 +68,7 @@ Examples:
 
 A JSON value can contain the type tags that "balsa get" prints (see "balsa help get").
 If the store uses the bytes codec, the value is stored as given, without being parsed.
+To store the output of "balsa get" there, add --json.
 
 Standard input can be up to 64 MiB long. Empty input is rejected unless you pass --text
 or --bytes.

@@ -9,10 +9,14 @@
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, codecs } from '../../../api/codec.js';
 import { optionError } from '../../../base/options/options.js';
+import { tagProperty } from '../../../lab/values/value-json.js';
 import { parseJson, parseValue } from '../../../lab/values/value-parser.js';
 import { plainBytesOf } from '../../../protocol/bytes.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { leastBytesOfInput } from './input-size.js';
+
+/** How the tagged JSON of a value in the `bytes` codec begins. */
+const taggedBytes = Buffer.from(`{"${tagProperty}":"Uint8Array",`);
 
 export interface ValueInput {
   readonly bytes: Buffer;
@@ -32,6 +36,7 @@ export function encodeInput(
   valueBytesMax: number = Infinity,
 ): Uint8Array {
   const encode = (value: unknown): Uint8Array => codecs[codec].encode(value, valueBytesMax);
+  if (codec === 'bytes' && form === undefined) checkNotTagged(bytes);
   if (codec === 'bytes' && form !== 'json') return encode(bytes);
   checkValueSize({ byteLength: leastBytesOfInput(bytes, form), valueBytesMax });
   if (form === 'bytes') {
@@ -53,4 +58,17 @@ export function encodeInput(
   const word = isPiped ? text.replace(/^\ufeff|\r?\n$/g, '') : text;
   const parse = form === 'json' ? parseJson : parseValue;
   return encode(parse(word, { codec, asString: 'use --text' }));
+}
+
+/**
+ * Rejects the output of `balsa get` for a store with the `bytes` codec. Stored as given, it would
+ * replace the value with its own description.
+ */
+function checkNotTagged(bytes: Buffer): void {
+  if (!bytes.subarray(0, taggedBytes.length).equals(taggedBytes)) return;
+  throw optionError(
+    'the value',
+    'The value is binary data in the form that "balsa get" prints. Add --json to store the data ' +
+      'that it describes, or --text to store this text itself.',
+  );
 }

@@ -36,7 +36,7 @@ export function draftOf(value: unknown, codec: CodecName): Draft {
   const compact = printable(whole ?? '');
   if (compact.length > draftLengthMax) return readOnly(tooLong);
   // The `json` codec rounds another program's large integers when it reads them.
-  if (codec === 'json' && /(?<![.\d])\d{16}|e\+/.test(withoutStrings(compact)))
+  if (codec === 'json' && hasUnsafeInteger(compact))
     return readOnly('it contains a number that may have been rounded when it was read');
   const indented = printableLines(JSON.stringify(JSON.parse(compact), undefined, 2));
   const text = [indented, compact].find((json) => {
@@ -60,6 +60,11 @@ export function parseDraft(text: string, before: unknown, codec: CodecName): unk
     `The value must keep its type, ${draft.type}, but the new value has the type ` +
     `${typeOf(value)}. To change the type, use "set" in the console of the Cluster view.`;
   throw optionError('the value', message);
+}
+
+function hasUnsafeInteger(json: string): boolean {
+  const numbers = withoutStrings(json).match(/\d[\d.e+-]*/g) ?? [];
+  return numbers.some((digits) => Number(digits) > Number.MAX_SAFE_INTEGER);
 }
 
 function isStoredAlike(json: string, value: unknown, codec: CodecName): boolean {
