@@ -293,3 +293,12 @@ for (const width of [360, 800, 920, 1_150]) {
     t.is(tooWide, 0);
   });
 }
+
+withBrowser('on a laptop, the table of processes shows their start times in full', async (t) => {
+  const look = { viewport: { width: 1_366, height: 740 } };
+  const page = await attach(t, [(await shop(t)).dataDir], look);
+  await page.locator('#processes').getByText('this dashboard').waitFor();
+
+  const rows = page.locator('.rows:has(#processes)');
+  t.is(await rows.evaluate((one) => one.scrollWidth - one.clientWidth), 0);
+});

@@ -81,6 +81,15 @@ test.serial('an edited key stays attached to its lease', async (t) => {
   t.like(await cluster.entry('k'), { value: 2, leaseId: lease.id });
 });
 
+test.serial('a key with a TTL opens with its time left, and without a lease', async (t) => {
+  const cluster = await open(t);
+  await cluster.set('k', 1, { ttlMs: 3_600_000 });
+
+  const { hasLease, ttlMs = Infinity } = await openKey(cluster, 'k');
+  t.false(hasLease);
+  t.true(ttlMs <= 3_600_000);
+});
+
 test.serial('a save neither overwrites a concurrent write nor revives a key', async (t) => {
   const cluster = await open(t);
   const { revision } = await cluster.set('k', 1);

@@ -58,6 +58,8 @@ export class KeyEditor {
     setText(element('editor-keep'), keepText(edited));
     setText(this.#problem, '');
     this.#value.value = draft.text;
+    // Without this, the cursor is at the end, and a long value opens at its last line.
+    this.#value.setSelectionRange(0, 0);
     this.#value.readOnly = draft.form === 'read-only';
     for (const id of ['editor-deadline', 'editor-save']) element(id).hidden = this.#value.readOnly;
     this.#expiry.value = 'keep';

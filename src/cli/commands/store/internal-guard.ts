@@ -37,7 +37,7 @@ export async function checkRange(
   range: KeyRange,
   signal: AbortSignal,
 ): Promise<void> {
-  const own = String(range.prefix ?? '');
+  const own = 'prefix' in range ? String(range.prefix) : '';
   const overlaps = [internalPrefixes.queue, internalPrefixes.cache]
     .filter((prefix) => prefix.startsWith(own))
     .map((prefix) => ({ ...range, prefix }));

@@ -10,6 +10,7 @@ import { describe, optionError } from '../../../base/options/options.js';
 import type { StoreOrder } from '../../recording/live.js';
 import type { EditedKey } from '../../recording/store-view.js';
 import { type KeyOwner, ownerOf, ownerPhrases } from '../../values/internal-keys.js';
+import { isLease } from '../../values/lease-ids.js';
 import { draftOf, parseDraft } from './drafts.js';
 
 type OrderOf<Name> = Extract<StoreOrder, { readonly order: Name }>;
@@ -40,7 +41,7 @@ export async function openKey(store: Store, key: string): Promise<EditedKey> {
   return {
     revision: entry.revision,
     draft: draftOf(entry.value, codecOf(store)),
-    hasLease: entry.leaseId !== undefined,
+    hasLease: isLease(entry.leaseId),
     ...(Number.isFinite(ttlMs) && { ttlMs }),
   };
 }
