@@ -12,19 +12,20 @@ export interface BatchId {
   readonly firstSerial: number;
 }
 
-const listeners = new WeakMap<AbortSignal, (id: BatchId) => void>();
+/** A registered symbol, because the caller may be in the package's other build (ESM or CommonJS). */
+const listenerKey = Symbol.for('balsa.serialListener');
+
+type WatchedSignal = AbortSignal & { readonly [listenerKey]?: (id: BatchId) => void };
 
 /**
  * Returns a signal, which never aborts, to pass to one write. `listener` is called before the write
  * is sent, and again if the write is resent under a new serial number.
  */
 export function watchSerial(listener: (id: BatchId) => void): AbortSignal {
-  const { signal } = new AbortController();
-  listeners.set(signal, listener);
-  return signal;
+  return Object.assign(new AbortController().signal, { [listenerKey]: listener });
 }
 
 /** Reports that the batch of the calls with this signal has been given its serial numbers. */
 export function reportSerial(signal: AbortSignal, id: BatchId): void {
-  listeners.get(signal)?.(id);
+  (signal as WatchedSignal)[listenerKey]?.(id);
 }

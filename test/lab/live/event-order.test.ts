@@ -41,6 +41,7 @@ function polledCluster(before: object) {
     traffic: () => [],
     log: () => new Promise(() => {}),
     reports: { report: () => new Promise(() => {}) },
+    operatorFaults: () => ({}),
     onMessage: () => handle,
     onAny: (listener: (event: ClusterEvent) => void) => {
       cluster.elect = () => {
