@@ -1,7 +1,7 @@
 /** Bugs in log replication and in advancing the commit index. */
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import type { Mutant } from '../mutant.js';
-import { acknowledgedBefore } from './pinned.js';
+import { acknowledgedBefore, steadyOnSlowDisks } from './pinned.js';
 
 export const logs: readonly Mutant[] = [
   {
@@ -171,6 +171,28 @@ export const logs: readonly Mutant[] = [
         find: 'voter === id ? log.stableIndex',
         replace: 'voter === id ? lastIndex(log)',
       },
+    ],
+  },
+  {
+    id: 'postponed-sync-assumed',
+    pitfall: 17,
+    title: 'a leader that postpones the sync of its new entries treats them as durable at once',
+    seen: 'a risk of responding before the next sync',
+    edits: [
+      {
+        file: 'replica/ready-processor.js',
+        find: 'this.#unsynced = ready;',
+        replace: 'this.#raft.durable(this.#raft.lastLogIndex, this.#raft.lastLogTerm);',
+      },
+    ],
+  },
+  {
+    id: 'held-writes-overwritten',
+    title: 'a leader reuses the buffer that still contains the writes that it is holding back',
+    seen: 'a risk of holding writes back on a slow disk',
+    scenario: steadyOnSlowDisks,
+    edits: [
+      { file: 'replica/replica.js', find: 'if (this.#proposals.isEmpty)', replace: 'if (true)' },
     ],
   },
   {

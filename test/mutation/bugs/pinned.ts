@@ -179,3 +179,11 @@ export const overwritten: Scenario = {
     { process: 1, at: 1_900, op: 'get', key: 'k5' },
   ],
 };
+
+/** Five writes arrive during each sync, and the followers are near, so the leader holds writes. */
+export const steadyOnSlowDisks: Scenario = {
+  ...base,
+  options: { ...base.options, disk: { segmentBytes: 2 ** 16, syncMs: 10 } },
+  faults: [],
+  operations: writes({ at: 1_000, count: 200, everyMs: 2, keys: 50 }),
+};
