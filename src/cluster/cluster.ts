@@ -159,9 +159,7 @@ export class Cluster
   readonly query: Client['query'] = this.#method('query');
 
   /** @internal Returns how full the store is. This costs much less than `status`. */
-  storeSize(): ReturnType<EmbeddedClient['storeSize']> {
-    return this.#client.storeSize();
-  }
+  readonly storeSize: EmbeddedClient['storeSize'] = () => this.#client.storeSize();
 
   /** The cluster's built-in client, for use on the thread that created the cluster. */
   get client(): Client {

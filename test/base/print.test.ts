@@ -12,7 +12,7 @@ import { tableOfJobs } from '../../src/cli/commands/queue/job-text.js';
 import { jobErrorOf } from '../../src/features/queue/records.js';
 import { formatValue } from '../../src/lab/check/event.js';
 import { Console } from '../../src/lab/live/console.js';
-import { previewOf, textOf } from '../../src/lab/live/store/keys.js';
+import { previewOf, textOf } from '../../src/lab/live/store/value-text.js';
 import { valueText } from '../../src/lab/test/calls/call.js';
 
 const anyValue = fc.anything({

@@ -138,11 +138,7 @@ soak('conditions, deadlines, ranges and the past do what their options do', asyn
 
 for (const [codec, value, json] of [
   ['json', { a: 1 }, '{"a":1}'],
-  [
-    'bytes',
-    Buffer.from('{"a":1}\n'),
-    '{"$balsa":"Uint8Array","value":"eyJhIjoxfQo="}',
-  ],
+  ['bytes', Buffer.from('{"a":1}\n'), '{"$balsa":"Uint8Array","value":"eyJhIjoxfQo="}'],
 ] as const) {
   soak(`set reads standard input, and uses the recorded codec ${codec}`, async (t) => {
     const place = newPlace(t, { codec });
