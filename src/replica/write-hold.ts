@@ -35,8 +35,11 @@ const busySyncsMin = 2;
  * falls by this fraction of a sync each time, so that the leader notices faster followers.
  */
 const decayFraction = 1 / 2_048;
-/** The weight of a new measurement in the estimate. */
-const sampleWeight = 1 / 4;
+/**
+ * The estimate rises only if this many commits in a row took longer. After one slow commit, entries
+ * queue up behind the followers' syncs, and only a hold lets the followers catch up again.
+ */
+const slowCommitsMin = 8;
 /** The time around a sync in which the leader does other work, as a fraction of the sync. */
 const workFraction = 1 / 8;
 
@@ -50,8 +53,10 @@ export class WriteHold {
   readonly #parts: HoldParts;
   /** For each slow sync of uncommitted entries: its last index, and when they were sent. */
   readonly #uncommitted: { readonly index: number; readonly sentMs: number }[] = [];
-  /** The estimated time from sending an entry until a majority has acknowledged it. */
+  /** The estimated time from sending an entry until a majority of idle nodes has acknowledged it. */
   #commitMs = 0;
+  /** For each of the latest commits, how long it is known to have taken at least. */
+  readonly #leastCommitMs: number[] = [];
   /** When the previous loop iteration had read its mailbox, and how long it then synced. */
   #lookedMs = 0;
   #syncMs = 0;
@@ -117,20 +122,20 @@ export class WriteHold {
   #nextEstimate(sentMs: number, nowMs: number): number {
     const ageMs = nowMs - sentMs;
     // A leader that was no longer syncing read the acknowledgement as soon as it arrived.
-    if (nowMs >= this.#lookedMs + (1 + workFraction) * this.#syncMs) {
-      return this.#commitMs + sampleWeight * (ageMs - this.#commitMs);
-    }
-    // The acknowledgement arrived at some time during the last sync.
+    // Otherwise, the acknowledgement arrived at some time during the last sync.
+    const isExact = nowMs >= this.#lookedMs + (1 + workFraction) * this.#syncMs;
+    this.#leastCommitMs.push(isExact ? ageMs : this.#lookedMs - sentMs);
+    if (this.#leastCommitMs.length > slowCommitsMin) this.#leastCommitMs.shift();
     const decayedMs = this.#commitMs - decayFraction * this.#syncMs;
-    return Math.max(this.#lookedMs - sentMs, Math.min(decayedMs, ageMs));
+    return Math.max(Math.min(...this.#leastCommitMs), Math.min(decayedMs, ageMs));
   }
 
   #beginHoldIfUseful(nowMs: number): void {
-    const [oldest] = this.#uncommitted;
-    if (oldest === undefined || this.#busySyncs < busySyncsMin) return;
+    if (this.#busySyncs < busySyncsMin) return;
     // An acknowledgement that is long overdue may not come at all.
-    const offsetMs = Math.abs(oldest.sentMs + this.#commitMs - nowMs);
-    if (offsetMs >= worthwhileFraction * this.#syncMs) return;
-    this.#hold = { index: oldest.index, untilMs: nowMs + this.#syncMs };
+    const due = this.#uncommitted.find(
+      ({ sentMs }) => Math.abs(sentMs + this.#commitMs - nowMs) < worthwhileFraction * this.#syncMs,
+    );
+    if (due !== undefined) this.#hold = { index: due.index, untilMs: nowMs + this.#syncMs };
   }
 }

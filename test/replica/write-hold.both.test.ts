@@ -104,11 +104,13 @@ interface Load {
   readonly writesPerSync?: number;
   /** The number of clients that each await one write after another. */
   readonly callers?: number;
+  /** Whether the followers' disks are three times as slow for a moment, early in the run. */
+  readonly hasSlowMoment?: boolean;
 }
 
 /** Returns the mean latency of a write over 300 syncs, in ms. */
 async function meanLatencyMs(load: Load, { mayHold = true } = {}): Promise<number> {
-  const { syncMs, delayMs, writesPerSync, callers = 1 } = load;
+  const { syncMs, delayMs, writesPerSync, callers = 1, hasSlowMoment = false } = load;
   const options = {
     ...base.options,
     ...{ heartbeatTicks: 5, electionTicksMin: 100, electionTicksMax: 200 },
@@ -136,6 +138,15 @@ async function meanLatencyMs(load: Load, { mayHold = true } = {}): Promise<numbe
   await world.runUntil(4_000);
   latencies.length = 0;
 
+  if (hasSlowMoment) {
+    const followers = world.nodes.filter((node) => node.booted.raft.role !== 'leader');
+    const setSyncMs = (ms: number): void => {
+      for (const { disk } of followers) (disk as BlockingDisk).slowMs = ms;
+    };
+    after(30 * syncMs, () => setSyncMs(3 * syncMs));
+    after(33 * syncMs, () => setSyncMs(syncMs));
+    after(60 * syncMs, () => latencies.splice(0));
+  }
   const endMs = time.nowMs() + 300 * syncMs;
   const prng = new Prng(1);
   const arrive = (): void => {
@@ -155,6 +166,12 @@ async function meanLatencyMs(load: Load, { mayHold = true } = {}): Promise<numbe
 test('under a steady load, a write to nearby nodes takes less than two syncs', async (t) => {
   // The minimum is one sync and four delays. A write also waits for half of the previous commit.
   t.true((await meanLatencyMs({ syncMs: 10, delayMs: 0.5, writesPerSync: 4 })) < 20);
+});
+
+test('a leader holds writes again soon after its followers were slow for a moment', async (t) => {
+  const load = { syncMs: 10, delayMs: 0.5, writesPerSync: 4, hasSlowMoment: true };
+
+  t.true((await meanLatencyMs(load)) < 20);
 });
 
 sized('holding writes back does not raise the latency at any delay or load @slow', async (t) => {
