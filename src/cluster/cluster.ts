@@ -249,10 +249,10 @@ export class Cluster
   }
 
   /** @internal Lets a dashboard in this process inject faults, and later undo them. */
-  operatorFaults(): OperatorFaults {
+  readonly operatorFaults = (): OperatorFaults => {
     const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };
     return new OperatorFaults(parts);
-  }
+  };
 
   /** @internal Gives the dashboard access to the nodes' reports. */
   get reports(): Pick<ClusterObserver, 'report'> {

@@ -22,8 +22,8 @@ for (const [what, spoil] of Object.entries(oddAnswers)) {
   test(`a transaction whose commit ${what} fails, and does not run again`, async (t) => {
     await using cluster = await createCluster({ size: 1, threads: 0 });
     await using store = await connect(await cluster.port());
-    const commit = store.keyWrites.commit.bind(store.keyWrites);
-    store.keyWrites.commit = (...args) => spoil(commit(...args));
+    const write = store.write.bind(store);
+    store.write = (...args) => spoil(write(...args));
     let runs = 0;
 
     const error = await t.throwsAsync(
@@ -33,6 +33,7 @@ for (const [what, spoil] of Object.entries(oddAnswers)) {
       }),
     );
 
+    store.write = write;
     t.like(error, { code: 'RAFT_BROKEN_INVARIANT', details: { outcome: 'unknown' } });
     t.deepEqual([runs, await store.increment('paid', 1)], [1, 11]);
   });
