@@ -277,7 +277,7 @@ withBrowser('a read-only page offers no way to make changes, and shows keys as t
   await page.locator('#faults li').waitFor();
   await page.getByLabel('Command').fill('keys');
   await page.keyboard.press('Enter');
-  await page.getByText('<b id="bold"> = ').waitFor();
+  await page.getByText(`${JSON.stringify('<b id="bold">')} = `).waitFor();
 
   const offered = await page.locator(':is(#toolbar, main) button:visible').allTextContents();
   t.deepEqual(
