@@ -173,6 +173,20 @@ export const exceptions: Record<string, string[]> = {
   'rewritten history: a replay by changed code was only warned of, and is now checked': [
     'a first version replays the commands before it, with a warning @slow',
   ],
+  "undocumented: the test intercepts the cache's call of keys(), which looked for 0.5.0's pages": [
+    'a writer that is overtaken by another still finds space',
+  ],
+  'undocumented: the tests override internal methods that have moved': [
+    'a transaction whose commit * fails, and does not run again',
+    'a guest has its incarnation before its peers are notified of it',
+  ],
+  "a removed name: the old release's manual and source contain RAFT_OLD_WORKER": [
+    'every code is a heading of docs/errors.md, and every heading there is a code',
+    'every code that is named in src exists',
+  ],
+  'a limit without exceptions: every write of a burst counts toward outstandingMax': [
+    'a burst on one key counts as one call*',
+  ],
   'a wrong result: simulate merged separate stores': [
     'every way to open a store gives the simulated one',
   ],
