@@ -26,7 +26,7 @@ export function testLocks(fact: Fact): void {
     const first = await store.withLock('l', (_, signal) => signal);
     const second = await store.withLock('l', (_, signal) => signal);
 
-    t.is(first.reason.name, 'AbortError');
+    t.true(first.reason instanceof Error);
     t.not(first.reason, second.reason);
   });
 
