@@ -46,7 +46,12 @@ export interface StoreUnderTest {
   readonly registerLong?: Register;
 }
 
-function factOf(name: string, { open, supports }: StoreUnderTest, register: Register): Fact {
+function factOf(
+  name: string,
+  { open, supports: stated }: StoreUnderTest,
+  register: Register,
+): Fact {
+  const supports = { asyncTraces: true, ...stated };
   return (title, check, needs) => {
     // This kind of store does not offer it.
     if (needs && !supports[needs]) return;

@@ -67,13 +67,17 @@ function testReads(fact: Fact): void {
     });
   }
 
-  fact("a set that would lose the transaction's own write is refused", async (t, { store }) => {
-    const addOne = async (tx) => tx.set('n', ((await store.get<number>('n')) ?? 0) + 1);
+  fact(
+    "a set that would lose the transaction's own write is refused",
+    async (t, { store }) => {
+      const addOne = async (tx) => tx.set('n', ((await store.get<number>('n')) ?? 0) + 1);
 
-    const code = await codeOf(() => store.transaction((tx) => addOne(tx).then(() => addOne(tx))));
+      const code = await codeOf(() => store.transaction((tx) => addOne(tx).then(() => addOne(tx))));
 
-    t.deepEqual([code, await store.get('n')], [refused, undefined]);
-  });
+      t.deepEqual([code, await store.get('n')], [refused, undefined]);
+    },
+    'asyncTraces',
+  );
 }
 
 function testConcurrentCalls(fact: Fact): void {
@@ -160,43 +164,51 @@ function testConcurrentCalls(fact: Fact): void {
 }
 
 function testWrites(fact: Fact): void {
-  fact('a write of the store that a transaction awaits is refused', async (t, stage) => {
-    const store = stage.store as Store;
-    await store.set('a', 1);
-    const writes = [
-      () => store.set('a', 2),
-      () => store.setMany([['a', 2]]),
-      () => store.increment('a'),
-      () => store.cas('a', 1, 2),
-      () => store.delete('a'),
-      () => store.delete({ prefix: 'a' }),
-      () => store.deleteMany(['a']),
-      () => store.expire('a', 60_000),
-      () => store.atomic().set('a', 2).commit(),
-      () => Promise.all([store.get('b'), store.set('a', 2)]),
-      () => store.withLock('lock', (locked) => locked.set('a', 2)),
-    ];
+  fact(
+    'a write of the store that a transaction awaits is refused',
+    async (t, stage) => {
+      const store = stage.store as Store;
+      await store.set('a', 1);
+      const writes = [
+        () => store.set('a', 2),
+        () => store.setMany([['a', 2]]),
+        () => store.increment('a'),
+        () => store.cas('a', 1, 2),
+        () => store.delete('a'),
+        () => store.delete({ prefix: 'a' }),
+        () => store.deleteMany(['a']),
+        () => store.expire('a', 60_000),
+        () => store.atomic().set('a', 2).commit(),
+        () => Promise.all([store.get('b'), store.set('a', 2)]),
+        () => store.withLock('lock', (locked) => locked.set('a', 2)),
+      ];
 
-    for (const write of writes) {
-      const later = async (tx) => {
-        await tx.get('b');
-        await write();
-      };
-      const afterRead = async () => {
-        await store.get('b');
-        await write();
-      };
-      for (const code of [
-        async () => afterRead(),
-        write,
-        later,
-        async (tx) => later(tx),
-        (tx) => tx.get('b').then(write),
-      ])
-        t.is(await codeOf(() => store.transaction<unknown>(code)), refused, `${write} in ${code}`);
-    }
-    t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
-  });
+      for (const write of writes) {
+        const later = async (tx) => {
+          await tx.get('b');
+          await write();
+        };
+        const afterRead = async () => {
+          await store.get('b');
+          await write();
+        };
+        for (const code of [
+          async () => afterRead(),
+          write,
+          later,
+          async (tx) => later(tx),
+          (tx) => tx.get('b').then(write),
+        ])
+          t.is(
+            await codeOf(() => store.transaction<unknown>(code)),
+            refused,
+            `${write} in ${code}`,
+          );
+      }
+      t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
+    },
+    'asyncTraces',
+  );
 
   fact(
     'background writes keep their order, unless the transaction uses the key',
@@ -270,29 +282,33 @@ function testPendingReads(fact: Fact): void {
 }
 
 function testLocks(fact: Fact): void {
-  fact('a lock that an enclosing withLock holds is refused', async (t, stage) => {
-    const [store, other] = [stage.store, await stage.open()] as Store[];
-    const signal = AbortSignal.timeout(20_000);
-    const again = () => store.withLock('a', () => 'inner', { signal });
-    const helper = async () => {
-      await store.get('key');
-      await again();
-    };
-    const codes = [
-      again,
-      async () => helper(),
-      () => store.get('key').then(again),
-      () => Promise.all([store.get('key'), again()]),
-      () => store.lock('a', { signal }),
-      () => other.withLock('a', () => 'inner', { signal }),
-      () => store.withLock('b', again),
-      () => store.transaction(again),
-    ];
+  fact(
+    'a lock that an enclosing withLock holds is refused',
+    async (t, stage) => {
+      const [store, other] = [stage.store, await stage.open()] as Store[];
+      const signal = AbortSignal.timeout(20_000);
+      const again = () => store.withLock('a', () => 'inner', { signal });
+      const helper = async () => {
+        await store.get('key');
+        await again();
+      };
+      const codes = [
+        again,
+        async () => helper(),
+        () => store.get('key').then(again),
+        () => Promise.all([store.get('key'), again()]),
+        () => store.lock('a', { signal }),
+        () => other.withLock('a', () => 'inner', { signal }),
+        () => store.withLock('b', again),
+        () => store.transaction(again),
+      ];
 
-    for (const code of codes)
-      t.is(await codeOf(() => store.withLock<unknown>('a', code)), refused, `${code}`);
-    t.deepEqual(await store.locks(), []);
-  });
+      for (const code of codes)
+        t.is(await codeOf(() => store.withLock<unknown>('a', code)), refused, `${code}`);
+      t.deepEqual(await store.locks(), []);
+    },
+    'asyncTraces',
+  );
 
   fact('a nested lock is refused if the callback awaits it only later', async (t, stage) => {
     const store = stage.store as Store;

@@ -13,7 +13,9 @@ export type Feature =
   /** Only visible changes take a revision. Without it, the store also writes hidden keys. */
   | 'visibleRevisions'
   /** A write can have a name (`once`). Without it, the option is refused. */
-  | 'namedWrites';
+  | 'namedWrites'
+  /** Async stack traces pass through promises, as they do unless the global `Promise` is replaced. */
+  | 'asyncTraces';
 
 /** The differences between implementations. */
 export interface Supports extends Readonly<Record<Feature, boolean>> {

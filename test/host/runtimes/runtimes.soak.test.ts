@@ -63,7 +63,12 @@ for (const [host, setup] of Object.entries(hosts)) {
     const limitMs = hangMs * (1 + seeds.length);
     t.timeout(limitMs + hangMs);
     const { prelude, words, passed } = host === 'Jest' ? jest : nodeTest;
-    const plan = { seeds, etcd: isEtcdInstalled ? urlOf(await etcd()) : undefined };
+    const replacesPromise = host === 'zone.js' || host === 'bluebird';
+    const plan = {
+      seeds,
+      replacesPromise,
+      etcd: isEtcdInstalled ? urlOf(await etcd()) : undefined,
+    };
     const cwd = await installed(t, {
       'host.test.cjs': `
         const assert = require('node:assert/strict');
