@@ -26,7 +26,8 @@ export function testLocks(fact: Fact): void {
     const first = await store.withLock('l', (_, signal) => signal);
     const second = await store.withLock('l', (_, signal) => signal);
 
-    t.true(first.reason instanceof Error);
+    // The embedded store aborts with a DOMException, and etcd with RAFT_LEASE_ENDED.
+    t.true(first.reason.name === 'AbortError' || first.reason.code === 'RAFT_LEASE_ENDED');
     t.not(first.reason, second.reason);
   });
 
