@@ -69,16 +69,35 @@ test('every relative link leads to a file, and to a heading if it names one', (t
   t.deepEqual(pages.flatMap(brokenLinksOf), []);
 });
 
-test('the pages in the package link only to files that are in the package', (t) => {
-  const isShipped = (path: string): boolean =>
-    ['README.md', 'LICENSE', ...manifest.files].some((name) => `${path}/`.startsWith(`${name}/`));
+/** Whether an entry of `files` in package.json, which may contain `*` or `**`, covers a path. */
+function covers(entry: string, path: string): boolean {
+  const pattern = entry
+    .replaceAll('.', '\\.')
+    .replace(/\*\*\/|\*/g, (wildcard) => (wildcard === '*' ? '[^/]*' : '(?:.*/)?'));
+  return new RegExp(`^${pattern}(?:/|$)`).test(path);
+}
 
+/** The last entry that covers a path decides. An entry that starts with `!` excludes it. */
+function isShipped(path: string): boolean {
+  const entries = ['README.md', 'LICENSE', ...manifest.files];
+  const entry = entries.findLast((one) => covers(one.replace(/^!/, ''), path));
+  return entry !== undefined && !entry.startsWith('!');
+}
+
+test('the pages in the package link only to files that are in the package', (t) => {
   const outside = pages
     .filter(({ path }) => isShipped(path))
     .flatMap(linksOf)
     .filter(({ path }) => !isShipped(path));
 
   t.deepEqual(outside, []);
+});
+
+test('the package contains the manual, but not the pages for contributors', (t) => {
+  const paths = ['docs/errors.md', 'docs/internals/ci.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md'];
+
+  t.deepEqual(paths.filter(isShipped), ['docs/errors.md']);
+  t.true(paths.every((path) => pages.some((page) => page.path === path)));
 });
 
 test('every source file and folder that a page names exists', (t) => {
@@ -99,13 +118,23 @@ function pagesWithin(clicks: number, start: string): string[] {
   return [...nearer, ...links.map(({ path }) => path)];
 }
 
-test('the README links to the index, and every page is within two clicks of the index', (t) => {
+test('the README links to the index, and every user page is within two clicks of the index', (t) => {
   const reached = pagesWithin(2, 'docs/README.md');
 
   const paths = pages.map(({ path }) => path);
   t.true(pagesWithin(1, 'README.md').includes('docs/README.md'));
   t.deepEqual(
-    paths.filter((path) => path.startsWith('docs/') && !reached.includes(path)),
+    paths.filter((path) => path.startsWith('docs/') && isShipped(path) && !reached.includes(path)),
+    [],
+  );
+});
+
+test('ARCHITECTURE.md or CONTRIBUTING.md links to every internals page', (t) => {
+  const reached = ['ARCHITECTURE.md', 'CONTRIBUTING.md'].flatMap((start) => pagesWithin(1, start));
+
+  const paths = pages.map(({ path }) => path);
+  t.deepEqual(
+    paths.filter((path) => path.startsWith('docs/') && !isShipped(path) && !reached.includes(path)),
     [],
   );
 });

@@ -47,6 +47,20 @@ soak('every link in the documents of the package leads to a file of the package'
   }
 });
 
+soak(
+  'the archive omits the pages for contributors, but has the files that commands read',
+  async (t) => {
+    const paths = filesIn(join(await unpacked(t), 'node_modules/balsa'));
+
+    // `balsa report` reads the mutation score, and `balsa explain` reads the transcripts.
+    t.deepEqual(
+      paths.filter((path) => /^(?:docs\/internals\/|ARCHITECTURE|CONTRIBUTING)/.test(path)),
+      ['docs/internals/mutation-tests.json'],
+    );
+    t.true(paths.includes('docs/transcripts/figure-8.txt'));
+  },
+);
+
 for (const [kind, load] of [
   ['module', `import { createCluster } from 'balsa';`],
   ['commonjs', `const { createCluster } = require('balsa');`],

@@ -25,10 +25,9 @@
  *   conditional on what was read, so no leader has to be elected.
  * - `groups/` runs the jobs of a group one at a time, and `worker/limits/` enforces the queue-wide
  *   concurrency and rate limits.
- *
- * docs/internals/queue.md describes the design in more detail.
  */
 
+// docs/internals/queue.md describes the design in more detail.
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { Store, Value } from '../../api/store.js';
