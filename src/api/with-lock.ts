@@ -89,7 +89,12 @@ function lockedStoreOf(scope: Scope, pendingWrites: Set<Promise<unknown>>): Lock
     const lock = ['lock' in options ? options.lock : [], locks].flat() as Lock[];
     const result = write({ ...options, lock }) as Promise<unknown>;
     pendingWrites.add(result);
-    return await result.finally(() => pendingWrites.delete(result));
+    // `result.finally()` would cut the async stack trace short under zone.js (`nesting.ts`).
+    try {
+      return await result;
+    } finally {
+      pendingWrites.delete(result);
+    }
   };
   const call = (name: MethodName, args: unknown[]): unknown =>
     (store[name] as Method).apply(store, args);

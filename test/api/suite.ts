@@ -51,7 +51,7 @@ function factOf(
   { open, supports: stated }: StoreUnderTest,
   register: Register,
 ): Fact {
-  const supports = { asyncTraces: true, ...stated };
+  const supports = { nativePromise: true, ...stated };
   return (title, check, needs) => {
     // This kind of store does not offer it.
     if (needs && !supports[needs]) return;

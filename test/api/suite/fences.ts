@@ -67,9 +67,9 @@ export function testFences(fact: Fact): void {
         const error = await t.throwsAsync(write(locked), undefined, `${write}`);
         t.like(error, { code: 'RAFT_LEASE_ENDED', details: { outcome: 'rejected', lock: 'l' } });
       }
-      if (!stage.supports.asyncTraces) return;
       // The callback may forget to use `locked`. A transaction that writes nothing is harmless.
-      for (const write of writes.filter((one) => !/tx\.get|withLock/.test(`${one}`)))
+      const unfenced = stage.supports.nativePromise ? /tx\.get|withLock/ : /transaction|withLock/;
+      for (const write of writes.filter((one) => !unfenced.test(`${one}`)))
         t.is(await codeOf(() => write(store)), 'RAFT_LEASE_ENDED', `${write}`);
     });
 

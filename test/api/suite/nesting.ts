@@ -67,17 +67,21 @@ function testReads(fact: Fact): void {
     });
   }
 
-  fact(
-    "a set that would lose the transaction's own write is refused",
-    async (t, { store }) => {
-      const addOne = async (tx) => tx.set('n', ((await store.get<number>('n')) ?? 0) + 1);
+  fact("a set that would lose the transaction's own write is refused", async (t, stage) => {
+    const { store, supports } = stage;
+    const addOne = async (tx) => tx.set('n', ((await store.get<number>('n')) ?? 0) + 1);
+    const awaited = async (tx) => {
+      await addOne(tx);
+      await addOne(tx);
+    };
+    const chained = (tx) => addOne(tx).then(() => addOne(tx));
 
-      const code = await codeOf(() => store.transaction((tx) => addOne(tx).then(() => addOne(tx))));
+    for (const addTwo of supports.nativePromise ? [awaited, chained] : [awaited]) {
+      const code = await codeOf(() => store.transaction(addTwo));
 
       t.deepEqual([code, await store.get('n')], [refused, undefined]);
-    },
-    'asyncTraces',
-  );
+    }
+  });
 }
 
 function testConcurrentCalls(fact: Fact): void {
@@ -164,51 +168,43 @@ function testConcurrentCalls(fact: Fact): void {
 }
 
 function testWrites(fact: Fact): void {
-  fact(
-    'a write of the store that a transaction awaits is refused',
-    async (t, stage) => {
-      const store = stage.store as Store;
-      await store.set('a', 1);
-      const writes = [
-        () => store.set('a', 2),
-        () => store.setMany([['a', 2]]),
-        () => store.increment('a'),
-        () => store.cas('a', 1, 2),
-        () => store.delete('a'),
-        () => store.delete({ prefix: 'a' }),
-        () => store.deleteMany(['a']),
-        () => store.expire('a', 60_000),
-        () => store.atomic().set('a', 2).commit(),
-        () => Promise.all([store.get('b'), store.set('a', 2)]),
-        () => store.withLock('lock', (locked) => locked.set('a', 2)),
-      ];
+  fact('a write of the store that a transaction awaits is refused', async (t, stage) => {
+    const store = stage.store as Store;
+    await store.set('a', 1);
+    const writes = [
+      () => store.set('a', 2),
+      () => store.setMany([['a', 2]]),
+      () => store.increment('a'),
+      () => store.cas('a', 1, 2),
+      () => store.delete('a'),
+      () => store.delete({ prefix: 'a' }),
+      () => store.deleteMany(['a']),
+      () => store.expire('a', 60_000),
+      () => store.atomic().set('a', 2).commit(),
+      () => store.withLock('lock', (locked) => locked.set('a', 2)),
+    ];
+    const { nativePromise } = stage.supports;
+    if (nativePromise) writes.push(() => Promise.all([store.get('b'), store.set('a', 2)]));
 
-      for (const write of writes) {
-        const later = async (tx) => {
-          await tx.get('b');
-          await write();
-        };
-        const afterRead = async () => {
-          await store.get('b');
-          await write();
-        };
-        for (const code of [
-          async () => afterRead(),
-          write,
-          later,
-          async (tx) => later(tx),
-          (tx) => tx.get('b').then(write),
-        ])
-          t.is(
-            await codeOf(() => store.transaction<unknown>(code)),
-            refused,
-            `${write} in ${code}`,
-          );
-      }
-      t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
-    },
-    'asyncTraces',
-  );
+    for (const write of writes) {
+      const later = async (tx) => {
+        await tx.get('b');
+        await write();
+      };
+      const afterRead = async () => {
+        await store.get('b');
+        await write();
+      };
+      const chained = [
+        async () => afterRead(),
+        async (tx) => later(tx),
+        (tx) => tx.get('b').then(write),
+      ];
+      for (const code of [write, later, afterRead, ...(nativePromise ? chained : [])])
+        t.is(await codeOf(() => store.transaction<unknown>(code)), refused, `${write} in ${code}`);
+    }
+    t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
+  });
 
   fact(
     'background writes keep their order, unless the transaction uses the key',
@@ -282,33 +278,32 @@ function testPendingReads(fact: Fact): void {
 }
 
 function testLocks(fact: Fact): void {
-  fact(
-    'a lock that an enclosing withLock holds is refused',
-    async (t, stage) => {
-      const [store, other] = [stage.store, await stage.open()] as Store[];
-      const signal = AbortSignal.timeout(20_000);
-      const again = () => store.withLock('a', () => 'inner', { signal });
-      const helper = async () => {
-        await store.get('key');
-        await again();
-      };
-      const codes = [
-        again,
-        async () => helper(),
-        () => store.get('key').then(again),
-        () => Promise.all([store.get('key'), again()]),
-        () => store.lock('a', { signal }),
-        () => other.withLock('a', () => 'inner', { signal }),
-        () => store.withLock('b', again),
-        () => store.transaction(again),
-      ];
+  fact('a lock that an enclosing withLock holds is refused', async (t, stage) => {
+    const [store, other] = [stage.store, await stage.open()] as Store[];
+    const signal = AbortSignal.timeout(20_000);
+    const again = () => store.withLock('a', () => 'inner', { signal });
+    const helper = async () => {
+      await store.get('key');
+      await again();
+    };
+    const codes = [
+      again,
+      helper,
+      () => store.lock('a', { signal }),
+      () => other.withLock('a', () => 'inner', { signal }),
+      () => store.withLock('b', again),
+    ];
+    const chained = [
+      async () => helper(),
+      () => store.get('key').then(again),
+      () => Promise.all([store.get('key'), again()]),
+      () => store.transaction(again),
+    ];
 
-      for (const code of codes)
-        t.is(await codeOf(() => store.withLock<unknown>('a', code)), refused, `${code}`);
-      t.deepEqual(await store.locks(), []);
-    },
-    'asyncTraces',
-  );
+    for (const code of [...codes, ...(stage.supports.nativePromise ? chained : [])])
+      t.is(await codeOf(() => store.withLock<unknown>('a', code)), refused, `${code}`);
+    t.deepEqual(await store.locks(), []);
+  });
 
   fact('a nested lock is refused if the callback awaits it only later', async (t, stage) => {
     const store = stage.store as Store;

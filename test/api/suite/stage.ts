@@ -14,8 +14,8 @@ export type Feature =
   | 'visibleRevisions'
   /** A write can have a name (`once`). Without it, the option is refused. */
   | 'namedWrites'
-  /** Async stack traces pass through promises, as they do unless the global `Promise` is replaced. */
-  | 'asyncTraces';
+  /** The global `Promise` is native, so async stack traces pass through `then` and `Promise.all`. */
+  | 'nativePromise';
 
 /** The differences between implementations. */
 export interface Supports extends Readonly<Record<Feature, boolean>> {
