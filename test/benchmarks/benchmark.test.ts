@@ -1,3 +1,7 @@
+/**
+ * Tests how the results of a benchmark's runs are turned into a table, and that every benchmark is
+ * declared properly.
+ */
 import test from 'ava';
 import { benchmarks } from '../../benchmarks/catalogue.js';
 import { benchmark, type Result } from '../../benchmarks/harness/benchmark.js';
@@ -20,7 +24,7 @@ const runOf = (...times: readonly number[]): Result => ({
   places: times.map((tookMs, at) => ({ name: `place ${at}`, tookMs })),
 });
 
-test('a run has its rows, without the columns that have nothing to say', (t) => {
+test('the table of a single run has one row per result and omits empty columns', (t) => {
   const table = withoutEmpty(record.table([runOf(10, 20)]));
 
   t.deepEqual(table.head, ['place', 'took', 'twice']);
@@ -30,7 +34,7 @@ test('a run has its rows, without the columns that have nothing to say', (t) => 
   ]);
 });
 
-test('the rows of several runs are joined: medians, and the range where that is asked for', (t) => {
+test('the table of several runs shows medians, plus the range in columns that set hasRange', (t) => {
   const { rows } = record.table([runOf(10, 1), runOf(30, 2), runOf(20, 3)]);
 
   t.deepEqual(rows, [
@@ -39,13 +43,13 @@ test('the rows of several runs are joined: medians, and the range where that is 
   ]);
 });
 
-test('of texts that differ between runs, a cell has the most frequent one', (t) => {
+test('if a text cell differs between runs, the table shows the most frequent text', (t) => {
   const runs = ['log', 'snapshot', 'snapshot'].map((name) => ({ places: [{ name, tookMs: 1 }] }));
 
   t.is(record.table(runs).rows[0]?.[0], 'snapshot');
 });
 
-test('a benchmark has a unique name, an example, and options that its commands name', (t) => {
+test('every benchmark has a unique name and at least one example', (t) => {
   t.is(new Set(benchmarks.map(({ name }) => name)).size, benchmarks.length);
   for (const { name, examples } of benchmarks) t.true(Object.keys(examples).length > 0, name);
 });

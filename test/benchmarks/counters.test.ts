@@ -1,3 +1,7 @@
+/**
+ * Tests the workload of the transaction benchmark, which increments counters in balsa or Redis and
+ * then verifies their sum.
+ */
 import test from 'ava';
 import {
   Counters,
@@ -14,7 +18,7 @@ async function committed(store, { keys, atOnce }): Promise<Counters> {
   return counters;
 }
 
-test('the transactions of the benchmark take the counters in turn', async (t) => {
+test('transactions increment the counters in round-robin order', async (t) => {
   const cluster = await createCluster({ size: 1, threads: 0 });
   t.teardown(() => cluster.close());
 
@@ -24,7 +28,7 @@ test('the transactions of the benchmark take the counters in turn', async (t) =>
   await t.notThrowsAsync(counters.verify());
 });
 
-test('counters fail their check after a lost update, and after a double one', async (t) => {
+test('verify() fails if an increment was lost or applied twice', async (t) => {
   for (const [value, sum] of [
     [1, 2],
     [2, 4],
@@ -38,10 +42,10 @@ test('counters fail their check after a lost update, and after a double one', as
   }
 });
 
-test('on redis a transaction has a connection to itself, and repeats a failed EXEC', async (t) => {
+test('on Redis, each transaction uses a dedicated connection and retries a failed EXEC', async (t) => {
   const values = new Map<string, string>();
   let failures = 0;
-  // As in redis, an EXEC ends the WATCH of its connection. Without one, it always succeeds.
+  // As in Redis, EXEC clears the connection's WATCH, and always succeeds if nothing is watched.
   const connect = () => {
     const watched = new Map<string, string>();
     const set = async (key, value) => values.set(key, String(value));

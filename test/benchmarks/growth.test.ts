@@ -1,3 +1,7 @@
+/**
+ * Tests the growth benchmark, which measures a store at several sizes and plots which costs grow
+ * faster than the amount of data.
+ */
 import test from 'ava';
 import { growth, type SizeFigures, steepestOf } from '../../benchmarks/growth.js';
 import { dataBytesOf } from '../../benchmarks/jobs/keys.js';
@@ -14,7 +18,7 @@ function plotOf(...sizes: readonly SizeFigures[]): string {
   return plots['growth.svg'] ?? '';
 }
 
-test('the data are the bytes of all keys and values', (t) => {
+test('dataBytesOf() returns the total size of all keys and values', (t) => {
   for (const keys of [1, 10, 11, 100, 12_345]) {
     const names = Array.from({ length: keys }, (_, at) => `key${at}`);
 
@@ -22,12 +26,12 @@ test('the data are the bytes of all keys and values', (t) => {
   }
 });
 
-test('the steepest figure of a step is compared with the growth of the data', (t) => {
+test('steepestOf() finds the metric that grows fastest between two sizes, relative to the growth of the data', (t) => {
   t.deepEqual(steepestOf(sizeOf(10, 1), sizeOf(40, 2)), { name: 'peakBytes', ratio: 1 });
   t.deepEqual(steepestOf(sizeOf(10, 1), sizeOf(40, 16)), { name: 'openMs', ratio: 4 });
 });
 
-test('the plot of growth marks the step that is steeper than the data, and no other', (t) => {
+test('the growth plot highlights only the segment in which a metric grows faster than the data', (t) => {
   const svg = plotOf(sizeOf(10_000, 100), sizeOf(1_000_000, 1_000), sizeOf(4_000_000, 5_000));
 
   t.true(svg.includes('opening: 10K 100 ms, 1M 1,000 ms, 4M 5,000 ms (faster than the data).'));

@@ -1,3 +1,7 @@
+/**
+ * Tests how `balsa bench report` generates the benchmark page (docs/benchmarks.md), which has one
+ * section per benchmark, and copies figures from that page into the README.
+ */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { benchmarks, commandOf } from '../../benchmarks/catalogue.js';
@@ -12,7 +16,7 @@ import { sections } from '../../benchmarks/report/sections.js';
 const read = (path: string): Promise<string> =>
   readFile(new URL(`../../../${path}`, import.meta.url), 'utf8');
 
-/** A run of `processes` or `queue`: by `what`, the speed of balsa and that of Redis. */
+/** Builds a `processes` or `queue` result from the speeds of balsa and Redis per measurement. */
 function runOf(speeds: Record<string, readonly [number, number?]>): Result {
   const ratios = Object.entries(speeds).map(([what, [figure, theirs]]) => {
     return withReference({ what, unit: 'perSecond', figure }, 'redis', theirs);
@@ -43,7 +47,7 @@ async function pageWithSets(runs: Record<string, [number, number?][]>): Promise<
   return withSection(await read('docs/benchmarks.md'), text);
 }
 
-test('the README gets the ratios of the page, which are not quotients of medians', async (t) => {
+test('the README copies its ratios from the benchmark page instead of dividing one median by another', async (t) => {
   const page = await pageWithSets({
     '1 node': [[7_000, 2_000]],
     '3 nodes': [
@@ -75,13 +79,13 @@ test('the README says which figures come from which machine, if there are severa
   );
 });
 
-test('the README stays as it is if the page lacks Redis or a section', async (t) => {
+test('the README is left unchanged if the benchmark page lacks the Redis results or a section', async (t) => {
   const pages = [await pageWithSets({ '1 node': [[5]], '3 nodes': [[5]] }), withSection('', '')];
 
   for (const page of pages) t.is(withSpeeds(emptyReadme, page), emptyReadme);
 });
 
-test('the table of the README is the one that follows from docs/benchmarks.md', async (t) => {
+test('the speed table in the README matches docs/benchmarks.md', async (t) => {
   const [readme, page] = [await read('README.md'), await read('docs/benchmarks.md')];
 
   t.not(withSpeeds(emptyReadme, page), emptyReadme, 'the page has each figure');
@@ -116,7 +120,7 @@ test('one-node and three-node results each appear next to their Redis run, above
   t.true(text.endsWith('. Run `bench 1 node` and `bench 3 nodes`.'));
 });
 
-test('another store is compared with balsa in memory or on disk, whichever it is itself', (t) => {
+test('another store is compared with in-memory balsa if it keeps its data in memory, and otherwise with balsa on disk', (t) => {
   const store = (name: string, micros: number) => {
     return { name, set: { micros, atOnceMs: 1 }, get: { micros: 1, atOnceMs: micros } };
   };
@@ -131,7 +135,7 @@ test('another store is compared with balsa in memory or on disk, whichever it is
   ]);
 });
 
-test('a section has three runs, a steady one has one, and --runs holds for both', (t) => {
+test('a benchmark runs three times by default, the growth benchmark runs once, and --runs overrides both', (t) => {
   const runsOf = (runs?: number): number[] =>
     ['single', 'growth'].map((name) => planOf(sections.get(name), { runs }).runs);
 
@@ -139,7 +143,7 @@ test('a section has three runs, a steady one has one, and --runs holds for both'
   t.deepEqual(runsOf(5), [5, 5]);
 });
 
-test('each benchmark has a default section, or stands in the list at the end of the page', (t) => {
+test('each benchmark either has a section by default or is listed at the end of the page', (t) => {
   const page = withSection('', '');
 
   for (const one of benchmarks) {
@@ -147,12 +151,12 @@ test('each benchmark has a default section, or stands in the list at the end of 
   }
 });
 
-/** A section as an earlier report left it. */
+/** Builds a section as an earlier report would have written it. */
 function section(name: string, origin: string): string {
   return `## ${sections.get(name)?.question}\n\n| 1 |\n\n${origin}`;
 }
 
-test('a section replaces the one with its title, and the others stay in their order', (t) => {
+test('a new section replaces the one with the same title, and the other sections keep their order', (t) => {
   const [single, idle] = [section('single', 'Measured at a.'), section('idle', 'Measured at b.')];
   const renewed = section('single', 'Measured at c.');
 

@@ -1,3 +1,7 @@
+/**
+ * Tests how `balsa bench` plans and interprets a parameter sweep. A point is one combination of
+ * parameters. Its latency bound is the lowest latency that the simulated network allows.
+ */
 import test from 'ava';
 import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.js';
 import { advisedTimeoutMs, latencyBoundsOf } from '../../benchmarks/cluster/latency-model.js';
@@ -17,13 +21,13 @@ test('a simulated network, even without delay, or a fault disables the fast path
   t.deepEqual(linksOf(pointOf({ delayMs: 0 })), []);
 });
 
-test('the delay of a pair overrides that of a node, which overrides that of all', (t) => {
+test('a delay for a pair of nodes overrides the delay for one node, which overrides the global delay', (t) => {
   const delayOf = delaysOf(pointOf({ delayMs: 1, pairDelayMs: 'n3-n2=7,n3=40' }));
 
   t.deepEqual([delayOf('n1', 'n2'), delayOf('n3', 'n1'), delayOf('n2', 'n3')], [1, 40, 7]);
 });
 
-test('the latency bound is that of the fastest majority, and the advised timeout is accepted', (t) => {
+test('the latency bound of a write is the round trip to the fastest majority, and the advised election timeout is valid', (t) => {
   const prng = new Prng(1);
   for (let trial = 0; trial < 30; trial += 1) {
     const nodes = prng.int(2, 7);
@@ -53,7 +57,7 @@ test('the latency bound depends on bandwidth for a write, and on the read mode f
   t.deepEqual(of({ nodes: 1 }), [0, 0, 0]);
 });
 
-test('a step clears only the earlier faults that it names', (t) => {
+test('in a fault schedule, restart, resume and heal each clear only the earlier faults that they apply to', (t) => {
   const fault = 'heal@4s,crash-n2@1s,crash-n3@1s,pause-leader@1.5s,restart-n2@2s,resume@2500ms';
 
   t.deepEqual(
@@ -62,7 +66,7 @@ test('a step clears only the earlier faults that it names', (t) => {
   );
 });
 
-test('the limit of a run is the resource that it has used up', (t) => {
+test('bottleneckOf() names the resource that a run has saturated: CPU, bandwidth or calls in flight', (t) => {
   const point = pointOf({ bytesPerSecond: 1e6, outstanding: 100 });
   const of = (allCores: number, busiestThread: number, bytes: number, opsPerSecond: number) => {
     const use = { cpu: { allCores, busiestThread }, traffic: { busiestLinkBytesPerSecond: bytes } };

@@ -1,10 +1,13 @@
+/**
+ * Tests the tail latency benchmark, which sends writes at a fixed rate and measures their latency.
+ */
 import test from 'ava';
 import { latenciesAtRate, noStore } from '../../benchmarks/jobs/loads.js';
 import type { LoadTarget } from '../../src/lab/load/load-options.js';
 
 const input = { keys: 10, rate: 1_000, seconds: 0.2, seed: 1 };
 
-/** Calls `onSet` in one of the sets that count. The first 200 are the warm-up. */
+/** Calls `onSet` during the first measured write. The 200 writes before it are the warm-up. */
 function storeWith(onSet: () => Promise<void>): LoadTarget {
   let sets = 0;
   return {
@@ -17,7 +20,7 @@ function storeWith(onSet: () => Promise<void>): LoadTarget {
   };
 }
 
-test('a stall that stops the loop, too, counts for every set that was due meanwhile', async (t) => {
+test('a stall that blocks the event loop adds to the latency of every write that was due during the stall', async (t) => {
   const stall = async (): Promise<void> => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
   };
@@ -27,7 +30,7 @@ test('a stall that stops the loop, too, counts for every set that was due meanwh
   t.true(p50 >= 190_000, `${p50}`);
 });
 
-test('a tail latency measurement fails if one of its sets fails', async (t) => {
+test('a tail latency measurement fails if one of its writes fails', async (t) => {
   const store = storeWith(() => Promise.reject(new Error('full')));
 
   await t.throwsAsync(latenciesAtRate(store, input), {

@@ -1,3 +1,7 @@
+/**
+ * Tests the traces (sequences of requested keys) that the cache benchmark generates or reads from a
+ * file, and the exact LRU cache that serves as its baseline.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -13,7 +17,7 @@ test('an exact LRU evicts the key that was used least recently', (t) => {
   t.deepEqual(hits, [0, 1, 3, 5]);
 });
 
-test('a seed fixes the traces, and each has the pattern of its name', (t) => {
+test('generated traces depend only on the seed, and show the Zipf, scan and changing-popularity patterns', (t) => {
   const [zipf, scans, changing] = generatedTraces(1, 2_000).map(({ keys }) => keys);
 
   const timesOf = (key: number, keys): number => keys.filter((one) => one === key).length;
@@ -24,7 +28,7 @@ test('a seed fixes the traces, and each has the pattern of its name', (t) => {
   t.true(timesOf(0, changing.slice(0, 400)) > 20 && timesOf(0, changing.slice(400)) < 5);
 });
 
-test('a trace file has big-endian keys, of which the first ones are read', (t) => {
+test('readTrace() reads big-endian 32-bit keys, and stops at the requested number of keys', (t) => {
   const path = join(directoryOf(t), 'web.trace');
   writeFileSync(path, Buffer.from('00000001ffffffff00000100', 'hex'));
 

@@ -1,4 +1,4 @@
-/** The changelog is for users: each release has the same three groups. */
+/** Tests that every release in CHANGELOG.md has the same three sections. */
 import test from 'ava';
 import { pages } from './markdown.js';
 
@@ -8,7 +8,7 @@ const releases = changelog
   .slice(1)
   .map((text) => ({ version: text.slice(0, text.indexOf('\n')), text }));
 
-test('each release in the changelog says what is new, what is fixed and how to upgrade', (t) => {
+test('each release in the changelog has the sections "New", "Fixed" and "To upgrade"', (t) => {
   t.is(releases.at(-1)?.version, '0.1.0');
   for (const { version, text } of releases) {
     const groups = Array.from(text.matchAll(/^### (.*)\n\n(?!#)\S/gm), ([, title]) => title);

@@ -1,5 +1,5 @@
 /**
- * Runs the code examples of every page exactly as they are printed.
+ * Tests the code examples of every documentation page by running them exactly as they are printed.
  *
  * Each page gets its own process and directory. Its examples run in order, share one global
  * `cluster`, and don't need to import `createCluster`. The output of `console.log` must match the
@@ -36,7 +36,7 @@ for (const name of process.argv.slice(2)) {
 process.stdout.write(JSON.stringify(printed), () => process.exit());
 `;
 
-/** What the examples of the adapters import. */
+/** The packages that the adapter examples import. */
 const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv', 'socket.io'];
 
 const toJavaScript = { loader: 'ts', target: 'node20.19' } as const;
@@ -72,7 +72,7 @@ async function runAll(t: ExecutionContext, page: Page): Promise<void> {
   }
 }
 
-/** The reference shows declarations, which are no programs. */
+/** The API reference is skipped, because its code blocks are declarations that cannot be run. */
 const withExamples = pages.filter(
   (page) =>
     !page.path.startsWith('docs/reference/') &&
@@ -90,22 +90,22 @@ test('no JavaScript example needs the `using` syntax, which Node.js 20 lacks', (
   t.deepEqual(found, []);
 });
 
-test('examples are found in the README and in the folders of the docs', (t) => {
+test('the search for examples covers the README and the subfolders of docs/', (t) => {
   const paths = withExamples.map(({ path }) => path);
 
   t.true(paths.includes('README.md') && paths.includes('docs/guide/keys.md'));
 });
 
-/** Each page costs a process and a cluster, so the soak runs the others. */
+/** Each page costs a process and a cluster, so the other pages run only as soak tests. */
 const firstPages = { 'README.md': slow(test.serial), 'docs/guide/keys.md': test.serial };
 
 for (const page of withExamples) {
   const register = firstPages[page.path] ?? soak;
-  register(`the examples of ${page.path} do what they say`, runAll, page);
+  register(`the examples of ${page.path} run and print the documented output`, runAll, page);
 }
 
 test.serial(
-  'examples/embed.ts moves money while the leader dies, and loses none @slow',
+  'examples/embed.ts transfers money while the leader crashes, and ends with the correct balances @slow',
   async (t) => {
     const path = fileURLToPath(new URL('../../examples/embed.js', import.meta.url));
 

@@ -1,4 +1,6 @@
-/** Whatever a page links to or names exists: pages, headings, pictures and source files. */
+/**
+ * Tests that every page, heading, image and source file that the documentation refers to exists.
+ */
 import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import test from 'ava';
@@ -65,7 +67,7 @@ function missingSourcesOf(page: Page): string[] {
     .map((named) => `${page.path}: ${named}`);
 }
 
-test('every relative link leads to a file, and to a heading if it names one', (t) => {
+test('every relative link points to an existing file, and its anchor to an existing heading', (t) => {
   t.deepEqual(pages.flatMap(brokenLinksOf), []);
 });
 
@@ -139,7 +141,7 @@ test('ARCHITECTURE.md or CONTRIBUTING.md links to every internals page', (t) => 
   );
 });
 
-test('a link or a path that leads nowhere is found', (t) => {
+test('the checks in this file detect broken links, anchors and paths in a sample page', (t) => {
   const links = '[a](errors.md#outcomes) [b](errors.md#no) [c](no.md) <img src="no.png">';
   const page = { path: 'docs/a.md', text: `${links} \`raft/index.ts\` \`raft/no.ts\` \`src/no/\`` };
 

@@ -1,8 +1,8 @@
-/** The Markdown pages of the project, and the examples in them. */
+/** Provides the project's Markdown pages and the code examples that they contain. */
 import { readSources } from '../tidy/source.js';
 
 export interface Page {
-  /** From the root of the project. */
+  /** The path relative to the project root. */
   readonly path: string;
   readonly text: string;
 }
@@ -28,7 +28,7 @@ export function examplesOf({ text: page }: Page): Example[] {
   }));
 }
 
-/** The examples that are whole files, of all pages: the text of each by its name. */
+/** The text of every example that is a complete file, by file name. */
 export const exampleFiles: Readonly<Record<string, string>> = Object.fromEntries(
   pages.flatMap(examplesOf).flatMap(({ file, text }) => (file === undefined ? [] : [[file, text]])),
 );

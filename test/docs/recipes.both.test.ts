@@ -1,4 +1,7 @@
-/** The examples that are whole files, in a project, and the recipes with jobs that throw. */
+/**
+ * Tests the documentation examples that are complete files by running them in a temporary project,
+ * and tests that the `runAlone` recipe recovers from a job that throws.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -73,54 +76,72 @@ test('every example that is a file has a test that runs it', (t) => {
   ]);
 });
 
-soak('the HTTP server keeps a session across a restart, and exits on SIGTERM', async (t) => {
-  const project = projectOf(t);
-  const first = await serve(t, project);
-  const response = await first.visit();
-  t.is(await response.text(), '1 visits, 1 hits of this page\n');
-  t.is(await first.stop(), 0);
+soak(
+  'the server.mjs example keeps an HTTP session across a restart, and exits on SIGTERM',
+  async (t) => {
+    const project = projectOf(t);
+    const first = await serve(t, project);
+    const response = await first.visit();
+    t.is(await response.text(), '1 visits, 1 hits of this page\n');
+    t.is(await first.stop(), 0);
 
-  const second = await serve(t, project);
-  const again = await second.visit(response.headers.get('set-cookie') ?? '');
+    const second = await serve(t, project);
+    const again = await second.visit(response.headers.get('set-cookie') ?? '');
 
-  t.is(await again.text(), '2 visits, 2 hits of this page\n');
-  const chosen = await second.visit('session=chosen');
-  t.regex(chosen.headers.get('set-cookie'), /^session=[\w-]{36}; HttpOnly/);
-  t.is(await second.stop(), 0);
-});
+    t.is(await again.text(), '2 visits, 2 hits of this page\n');
+    const chosen = await second.visit('session=chosen');
+    t.regex(chosen.headers.get('set-cookie'), /^session=[\w-]{36}; HttpOnly/);
+    t.is(await second.stop(), 0);
+  },
+);
 
-soak('the pool counts every visit, and exits with the error of a failed job', async (t) => {
-  const project = projectOf(t);
-  t.is(await node(project, 'main.mjs'), 'hits/ 2\nhits/about 1\n');
+soak(
+  'the thread pool example (main.mjs) counts every visit, and exits with the error if a job fails',
+  async (t) => {
+    const project = projectOf(t);
+    t.is(await node(project, 'main.mjs'), 'hits/ 2\nhits/about 1\n');
 
-  writeFileSync(join(project, 'visit.mjs'), "export default () => { throw new Error('no way'); };");
+    writeFileSync(
+      join(project, 'visit.mjs'),
+      "export default () => { throw new Error('no way'); };",
+    );
 
-  await t.throwsAsync(node(project, 'main.mjs'), { code: 1, message: /no way/ });
-});
+    await t.throwsAsync(node(project, 'main.mjs'), { code: 1, message: /no way/ });
+  },
+);
 
-soak('the test suite passes under ava', async (t) => {
+soak('the bank.test.mjs example passes under AVA', async (t) => {
   const ava = join(root, 'node_modules/.bin/ava');
 
   t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /2 tests passed/);
 });
 
-soak('the test that passes its signal to simulate runs under node:test', async (t) => {
-  t.regex(await node(projectOf(t), 'orders.test.mjs'), /pass 1/);
-});
+soak(
+  'the orders.test.mjs example, which passes its abort signal to simulate(), passes under node:test',
+  async (t) => {
+    t.regex(await node(projectOf(t), 'orders.test.mjs'), /pass 1/);
+  },
+);
 
-test.serial('the program that opens a store runs without an etcd @slow', async (t) => {
-  t.is(await node(projectOf(t), 'app.mjs'), 'hello\n');
-});
+test.serial(
+  'the app.mjs example opens a store and runs when no etcd is configured @slow',
+  async (t) => {
+    t.is(await node(projectOf(t), 'app.mjs'), 'hello\n');
+  },
+);
 
 const fail = (): never => {
   throw new Error('the mail server is down');
 };
 
-test.serial('a job that runs alone and throws lets the next thread take over @slow', async (t) => {
-  await using cluster = await createCluster();
-  const runAlone = functionOf('runAlone');
+test.serial(
+  'in the runAlone() recipe, a job that throws does not block the next job @slow',
+  async (t) => {
+    await using cluster = await createCluster();
+    const runAlone = functionOf('runAlone');
 
-  await t.throwsAsync(runAlone(cluster, fail), { message: /mail server/ });
+    await t.throwsAsync(runAlone(cluster, fail), { message: /mail server/ });
 
-  await runAlone(cluster, () => t.pass());
-});
+    await runAlone(cluster, () => t.pass());
+  },
+);

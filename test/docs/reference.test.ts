@@ -1,4 +1,7 @@
-/** docs/reference is what `npm run reference` writes, and the source gives it all that it needs. */
+/**
+ * Tests the generator of the API reference (`npm run reference`): docs/reference/ is up to date,
+ * its links and tables are well formed, and the source documents every export and option.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
@@ -13,7 +16,7 @@ import { phraseTable } from '../../build/reference/pages/phrase-table.js';
 import { integer } from '../../src/base/options/options.js';
 import { lazy } from '../support/lazy.js';
 
-// The pages are made as on another machine. So a default that shows the machine makes them stale.
+// Pretend to be another machine, so that a machine-dependent default makes the pages look stale.
 Object.assign(os, { availableParallelism: () => 61, tmpdir: () => '/elsewhere' });
 syncBuiltinESMExports();
 const { makeReference } = await import('../../build/reference/reference.js');
@@ -38,7 +41,7 @@ test('every export and member has a description, and every option its default an
   t.deepEqual(problems, []);
 });
 
-test('the link of a type or a method leads to the heading that has its name @slow', async (t) => {
+test('every link to a type or method points to the heading with that name @slow', async (t) => {
   const { pages } = await reference();
   const headings = new Map<string, string>();
   for (const [path, text] of pages) {
@@ -57,7 +60,7 @@ test('the link of a type or a method leads to the heading that has its name @slo
     ),
   );
 
-  // A deprecated name leads to the type that it stands for.
+  // A deprecated alias links to the type that replaces it.
   const isAlias = (name = ''): boolean => ['CallOptions', 'LinkOptions'].includes(name);
   const wrong = links.filter(({ name, target }) => {
     const title = headings.get(target);
@@ -67,7 +70,7 @@ test('the link of a type or a method leads to the heading that has its name @slo
   t.deepEqual(wrong, []);
 });
 
-test('a method of a store names the types that lack it, and one of a cluster those that share it @slow', async (t) => {
+test('the entry for a method lists the store types that lack it, or the other types that share a cluster method @slow', async (t) => {
   const { pages } = await reference();
   const text = `${pages.get('docs/reference/store.md')}${pages.get('docs/reference/cluster.md')}`;
   const sections = text.split(/^#+ /m);
@@ -83,12 +86,12 @@ test('a method of a store names the types that lack it, and one of a cluster tho
   t.is(of('cluster.machine'), 'Also available on Client, SharedStore.');
 });
 
-/** What a reader sees of Markdown. */
+/** Strips Markdown syntax, leaving the text that a reader sees. */
 function seen(text: string): string {
   return text.replace(/\[((?:`[^`]*`|[^[\]`])*)\]\([^)]*\)/g, '$1').replace(/[`\\]/g, '');
 }
 
-test('a table cell is one phrase of at most 90 characters @slow', async (t) => {
+test('every table cell is a single phrase of at most 90 characters @slow', async (t) => {
   const { pages } = await reference();
   const rows = [...pages.values()].flatMap((text) => text.match(/^\|(?! -).*/gm) ?? []);
   const cells = rows.flatMap((row) => row.split(/(?<!\\)\|/).map((cell) => seen(cell.trim())));
@@ -100,7 +103,7 @@ test('a table cell is one phrase of at most 90 characters @slow', async (t) => {
   );
 });
 
-test('what does not fit a cell goes below the table, under the name of its row', (t) => {
+test("text that does not fit in a table cell is moved to a note below the table, labeled with the row's name", (t) => {
   const long = 'word '.repeat(20).trim();
 
   const text = phraseTable(
@@ -127,7 +130,7 @@ test('what does not fit a cell goes below the table, under the name of its row',
   ]);
 });
 
-test('a few rows are a list, with their defaults', (t) => {
+test('a table with only a few rows is rendered as a list that includes the defaults', (t) => {
   const text = phraseTable(
     ['Option', 'Accepts', 'Default', 'Description'],
     [
@@ -176,7 +179,7 @@ function rowOf(name: string, doc: string): ReturnType<typeof optionRow> {
   return optionRow(option, limits.get(name));
 }
 
-test('an option has the range and the default of its table, and they are said once', (t) => {
+test("an option's range and default come from its validation table, and are removed from its description", (t) => {
   t.deepEqual(rowOf('waitMs', 'How long it waits. An integer > 0, default 50.'), {
     range: '1 to 1,000 ms',
     standard: '50 ms',
@@ -189,13 +192,13 @@ test('an option has the range and the default of its table, and they are said on
   });
 });
 
-test('a docstring with another default than the table is a problem', (t) => {
+test('a doc comment whose default differs from the validation table is reported as a problem', (t) => {
   t.deepEqual(rowOf('waitMs', 'How long it waits. Default 60.').problems, [
     'says default 60, but its table has 50 ms',
   ]);
 });
 
-test('an option that no table validates lacks its default and its range', (t) => {
+test('an option without a validation table is reported as having no default and no range', (t) => {
   t.deepEqual(rowOf('otherMs', 'Something else.').problems, [
     'has no default',
     'has no range in an option table',

@@ -1,3 +1,7 @@
+/**
+ * Tests the error for a history in which a call is invoked with one key and completed with another.
+ * If the two keys look alike, the message must point out the character that differs.
+ */
 import test from 'ava';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 
@@ -14,7 +18,7 @@ for (const [invoked, completed, ending] of [
   [`${long}1`, `${long}2`, 'character 81 (U+0032 vs. U+0031).'],
   ['a', 'b', "on line 1. Both events must have the same 'op' and 'key'."],
 ]) {
-  test(`the error for the completion of another key ends with ${ending}`, (t) => {
+  test(`if a call completes with a different key than it was invoked with, the message ends with: ${ending}`, (t) => {
     const events = [
       { process: 1, type: 'invoke', op: 'get', key: invoked, time: 1 },
       { process: 1, type: 'ok', op: 'get', key: completed, time: 2, value: 1 },

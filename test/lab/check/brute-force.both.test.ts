@@ -1,3 +1,8 @@
+/**
+ * Tests the linearizability checker on random histories, using a brute-force search of every order
+ * as the reference. `checkHistory()` is the optimized search, and `checkCalls()` the generic one.
+ * The verdict `illegal` means that a history is not linearizable.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { Prng } from '../../../src/base/prng.js';
@@ -20,9 +25,9 @@ function callOf(operation: Operation): Parameters<typeof checkCalls>[1][number] 
   return { input, output, outcome: isMismatch ? 'ok' : outcome, invokedAt, completedAt };
 }
 
-/** Both verdicts have to come up, or nothing was compared. */
+/** Both verdicts must occur often, or the comparison would prove nothing. */
 sized(
-  'both searches agree with one that tries every order, on small random histories',
+  'checkHistory() and checkCalls() agree with a brute-force search on small random histories',
   async (t) => {
     const counts = { linearizable: 0, illegal: 0, unknown: 0 };
     const property = fc.asyncProperty(fc.integer(), async (seed) => {
@@ -42,7 +47,7 @@ sized(
   },
 );
 
-test('the fast search agrees with the plain one on longer histories @slow', async (t) => {
+test('checkHistory() agrees with checkCalls() on random histories of 30 operations @slow', async (t) => {
   const property = fc.asyncProperty(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
     const shape = { ...drawShape(prng, 30), operations: 30, lieRate: prng.pick([0, 0.03]) };
@@ -56,11 +61,11 @@ test('the fast search agrees with the plain one on longer histories @slow', asyn
   await fc.assert(property, { numRuns: 300 });
 });
 
-/** Each of these was judged wrongly by a search with one rule a little off. */
+/** Each of these seeds gets the wrong verdict if one rule of the search is slightly wrong. */
 const pinned = [48, 144, 498, 2152, 5041, 7939, 7998, 8672, 12603, 17008, 19986];
 
 for (const seed of pinned) {
-  test(`a history that is hard to check, seed ${seed}: linearizable`, async (t) => {
+  test(`the hard-to-check history generated from seed ${seed} is linearizable`, async (t) => {
     const prng = new Prng(seed);
     const operations = 8 + (seed % 50);
     const shape = {
@@ -76,7 +81,7 @@ for (const seed of pinned) {
   });
 }
 
-test('a history that is hard to check: writes of one value with one reader', async (t) => {
+test('a hard-to-check history in which one value is written repeatedly but read once is linearizable', async (t) => {
   const prng = new Prng('big836');
   const shape = {
     ...drawShape(prng, 60),
@@ -89,7 +94,7 @@ test('a history that is hard to check: writes of one value with one reader', asy
   t.is(verdict, 'linearizable');
 });
 
-test('what is called a linearization is one @slow', async (t) => {
+test('the reported linearization replays correctly on the model and respects real-time order @slow', async (t) => {
   const property = fc.asyncProperty(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
     const shape = { ...drawShape(prng, 60), operations: 60, processes: prng.int(1, 8) };
@@ -101,7 +106,7 @@ test('what is called a linearization is one @slow', async (t) => {
       let state = registerModel.initial;
       let latestCall = Number.NEGATIVE_INFINITY;
       for (const operation of linearization) {
-        // An operation that was open at the end of a legal beginning may have done what it could.
+        // An operation that is still pending at the end of a legal prefix may have any result.
         const output = verdict === 'linearizable' ? outputOf(operation) : undefined;
         const next = registerModel.step(state, operation as RegisterInput, output);
         if (next === undefined) return void t.fail('an operation with another result');
@@ -122,32 +127,35 @@ test('what is called a linearization is one @slow', async (t) => {
   await fc.assert(property, { numRuns: 300 });
 });
 
-sized('an illegal history is so from the operation on that is named, and not before', async (t) => {
-  let illegal = 0;
-  const property = fc.asyncProperty(fc.integer(), async (seed) => {
-    const prng = new Prng(seed);
-    const shape = { ...drawShape(prng, 8), lieRate: 0.3 };
-    const events = drawHistory(prng, shape);
-    const { keys } = await checkHistory(operationsOf(events));
-    const culprit = keys[0]?.stuck[0];
-    if (culprit === undefined) return;
+sized(
+  'an illegal history is linearizable until the reported operation completes, and not afterwards',
+  async (t) => {
+    let illegal = 0;
+    const property = fc.asyncProperty(fc.integer(), async (seed) => {
+      const prng = new Prng(seed);
+      const shape = { ...drawShape(prng, 8), lieRate: 0.3 };
+      const events = drawHistory(prng, shape);
+      const { keys } = await checkHistory(operationsOf(events));
+      const culprit = keys[0]?.stuck[0];
+      if (culprit === undefined) return;
 
-    illegal += 1;
-    const end = culprit.completedAt ?? 0;
-    // What failed later, or found nothing to delete, has had no effect, which is known now.
-    const idle = operationsOf(events).filter(
-      ({ outcome, op, result }) => outcome === 'fail' || (op === 'delete' && result === false),
-    );
-    const idleLines = new Set(idle.map(({ line }) => line));
-    // Events are in the order of their times, so those of a beginning keep their lines.
-    const beginning = (isIn: (time: Nanoseconds) => boolean): Operation[] =>
-      operationsOf(events.filter(({ time }) => isIn(time))).filter(
-        ({ outcome, line }) => outcome !== 'info' || !idleLines.has(line),
+      illegal += 1;
+      const end = culprit.completedAt ?? 0;
+      // Operations that later failed or found nothing to delete are known to have had no effect.
+      const idle = operationsOf(events).filter(
+        ({ outcome, op, result }) => outcome === 'fail' || (op === 'delete' && result === false),
       );
-    t.false(isLinearizable(beginning((time) => time <= end)));
-    t.true(isLinearizable(beginning((time) => time < end)));
-  });
+      const idleLines = new Set(idle.map(({ line }) => line));
+      // Events are sorted by time, so the events in a prefix keep their line numbers.
+      const beginning = (isIn: (time: Nanoseconds) => boolean): Operation[] =>
+        operationsOf(events.filter(({ time }) => isIn(time))).filter(
+          ({ outcome, line }) => outcome !== 'info' || !idleLines.has(line),
+        );
+      t.false(isLinearizable(beginning((time) => time <= end)));
+      t.true(isLinearizable(beginning((time) => time < end)));
+    });
 
-  await fc.assert(property, { numRuns: trials(200, 2_000) });
-  t.true(illegal > trials(10, 200));
-});
+    await fc.assert(property, { numRuns: trials(200, 2_000) });
+    t.true(illegal > trials(10, 200));
+  },
+);

@@ -1,4 +1,7 @@
-/** Whether a small history is linearizable, by trying every order: slow, and simple to believe. */
+/**
+ * Provides a linearizability check for small histories that tries every order. It is slow, but
+ * simple enough to serve as the reference for the real checker.
+ */
 
 import type { Json } from '../../../src/lab/check/json.js';
 import { registerModel } from '../../../src/lab/check/model.js';
@@ -31,7 +34,7 @@ function isBefore(a: Operation, b: Operation): boolean {
   return a.outcome !== 'info' && a.completedAt !== undefined && a.completedAt < b.invokedAt;
 }
 
-/** As the model of a register has it; `undefined` is unknown. */
+/** Returns an operation's output in the register model's format, or `undefined` if unknown. */
 export function outputOf({ op, outcome, result }: Operation): Json | undefined {
   if (outcome === 'info') return undefined;
   if (op === 'cas') return outcome === 'ok';

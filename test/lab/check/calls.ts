@@ -1,9 +1,11 @@
-/** Histories in few words. */
+/**
+ * Provides a compact notation for sequential histories, as a list of request and response pairs.
+ */
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 
 export type Fields = Partial<HistoryEvent>;
 
-/** A request and its answer. Each call begins after the one before it has ended. */
+/** A request and its response. Each call starts after the previous one has completed. */
 export type Call = readonly [Fields, Fields];
 
 export function historyOf(calls: readonly Call[]): HistoryEvent[] {

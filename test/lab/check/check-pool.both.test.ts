@@ -1,4 +1,7 @@
-/** The threads of the checker. */
+/**
+ * Tests the pool of worker threads in which the linearizability checker checks independent parts of
+ * a history.
+ */
 import type { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
 import { checkInThreads } from '../../../src/lab/check/check-pool.js';
@@ -24,7 +27,7 @@ function startedThreads(t: ExecutionContext): Worker[] {
   return threads;
 }
 
-test.serial('two threads check five parts, and end', async (t) => {
+test.serial('two threads return the verdicts for five parts, and then exit', async (t) => {
   const threads = startedThreads(t);
 
   const results = await checkInThreads(tasks, { threads: 2, signal: undefined });
@@ -53,7 +56,7 @@ soak('an abort signal terminates the threads, and the check rejects with its rea
   );
 });
 
-soak('parts that exhaust their share of the memory are tried again, one at a time', async (t) => {
+soak('parts that run out of their share of memory are retried one at a time', async (t) => {
   const threads = startedThreads(t);
   const hard = [tasks[0], tasks[2]].map((task) => ({ ...task, cacheMax: 0 }));
 

@@ -1,4 +1,7 @@
-/** The EDN reader follows the specification (https://github.com/edn-format/edn). */
+/**
+ * Tests that the parser for EDN, the format of Jepsen histories, follows the specification
+ * (https://github.com/edn-format/edn).
+ */
 import test from 'ava';
 import { parseEdn } from '../../../src/lab/check/formats/edn.js';
 import { canonicalJson } from '../../../src/lab/check/json.js';
@@ -51,7 +54,7 @@ function alone(text: string): string[] {
   return [text];
 }
 
-test('two EDN elements are read as equal exactly if the specification says so', (t) => {
+test('two EDN elements parse to equal values if and only if the specification defines them as equal', (t) => {
   const seen = new Map<string, string>();
   for (const [first = '', ...others] of classes) {
     const identity = identityOf(first);
@@ -61,7 +64,7 @@ test('two EDN elements are read as equal exactly if the specification says so', 
   }
 });
 
-test('text that is not EDN is a syntax error', (t) => {
+test('invalid EDN throws a SyntaxError', (t) => {
   const texts = [
     ...['', '#_', '#_ 1', '[#_]', '[1 #_#_ 2]', '#_ 1x 2', '#a/A', '[#a/A]', '#1 2', '#', '#"a"'],
     ...['007', '1x', '1.2.3', '1e', '.5', '-1a', '1.5N', '1/0', '1e999', '##Nan'],
@@ -74,7 +77,7 @@ test('text that is not EDN is a syntax error', (t) => {
   for (const text of texts) t.throws(() => parseEdn(text), { name: 'SyntaxError' }, text);
 });
 
-test("what Clojure prints for exceptions and Java's objects is readable", (t) => {
+test("Clojure's printed form of exceptions and Java objects is parsed without an error", (t) => {
   const trace = '[[java.lang.Thread run "Thread.java" 748] [a.b$c_QMARK___12 <init> nil -1]]';
   const object = '#object[a.B$$Lambda$1/0x0000000840 0x1f "}"]';
 

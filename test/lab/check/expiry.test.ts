@@ -1,4 +1,8 @@
-/** On etcd, keys with a TTL share a lease, and so may expire in one revision. */
+/**
+ * Tests how the linearizability checker handles keys that expire together. On etcd, keys with a TTL
+ * share a lease, so several of them can expire in a single revision. The verdict `illegal` means
+ * that a history is not linearizable.
+ */
 import test from 'ava';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
@@ -21,22 +25,31 @@ const three = (ttlMs?) => [set('c', 2, 1), set('a', 3, 1), set('b', 4, ttlMs)];
 
 const cases = {
   linearizable: {
-    'a watch sees three keys expire at once': [...three(1), watch('abc')],
-    'two watches each see some': [...three(1), watch('c', { gt: 'b' }), watch('ab', { lt: 'c' })],
+    'a watch sees three keys expire in one revision': [...three(1), watch('abc')],
+    'two watches each see some of the keys expire': [
+      ...three(1),
+      watch('c', { gt: 'b' }),
+      watch('ab', { lt: 'c' }),
+    ],
   },
   illegal: {
     'one of the keys has no TTL': [...three(), watch('abc')],
-    'one of the keys is not due': [...three(60_000), watch('abc')],
-    'a watch misses one': [...three(1), watch('ab'), gone('c'), set('d', 6)],
-    'no revision is free': [...three(1), gone('a'), gone('b'), set('d', 5)],
-    'a key expires after the last free revision': [
+    'one of the keys expires before its TTL has passed': [...three(60_000), watch('abc')],
+    'a watch misses one of the keys': [...three(1), watch('ab'), gone('c'), set('d', 6)],
+    'writes account for every revision, leaving none for the expiry': [
+      ...three(1),
+      gone('a'),
+      gone('b'),
+      set('d', 5),
+    ],
+    'a key expires after the only revision left for it': [
       ...three(1),
       gone('a'),
       [{ op: 'get', key: 'b' }, { value: 1 }],
       gone('b'),
       set('d', 6),
     ],
-    'a read sees half of the revision': [
+    'a read sees only some of them as expired': [
       ...three(1),
       gone('a'),
       [{ op: 'get', key: 'b' }, { value: 1 }],
@@ -47,7 +60,7 @@ const cases = {
 
 for (const [verdict, histories] of Object.entries(cases)) {
   for (const [title, calls] of Object.entries(histories)) {
-    test(`${verdict}, with keys that expire together: ${title}`, async (t) => {
+    test(`a history of keys that expire together is ${verdict} if ${title}`, async (t) => {
       const events = historyOf(calls).map((event) => ({ ...event, time: event.time * 1e6 }));
 
       t.is((await checkHistory(operationsOf(events))).verdict, verdict);
@@ -55,7 +68,7 @@ for (const [verdict, histories] of Object.entries(cases)) {
   }
 }
 
-test('a full lease expires alongside a TTL that no watch covers, with few attempts per key', async (t) => {
+test('256 keys that expire together, plus an unwatched key with a TTL, take fewer than 20 search steps per key', async (t) => {
   const keys = Array.from({ length: 256 }, (_, at) => `a${1_000 + at}`);
   const since = keys.length + 2;
   const entries = keys.map((key) => ({ key, value: null }));

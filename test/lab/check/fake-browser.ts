@@ -1,12 +1,12 @@
-/** As much of a browser as the page of a history needs. */
+/** Provides a minimal fake browser that can run the script of the checker's HTML history page. */
 import { createContext, runInContext } from 'node:vm';
 
-/** Notes where dots are, and draws nothing; text is six pixels wide a letter. */
+/** A canvas context that only records the positions of dots. Each letter is six pixels wide. */
 function createPen(dots: { x: number; y: number }[]): unknown {
   const known: Record<string, unknown> = {
     measureText: (text: string) => ({ width: 6 * text.length }),
     arc: (x: number, y: number) => dots.push({ x, y }),
-    // Every picture begins with it.
+    // Every redraw starts with `scale()`, so it resets the list.
     scale: () => dots.splice(0),
   };
   return new Proxy(known, { get: (target, name: string) => target[name] ?? (() => {}) });

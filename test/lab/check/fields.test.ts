@@ -1,4 +1,7 @@
-/** Every field of a history is part of the model, is an annotation, or is rejected by name. */
+/**
+ * Tests that the linearizability checker never silently ignores a field of a history. Each field
+ * either affects the verdict, is a known annotation, or is rejected with an error that names it.
+ */
 import test from 'ava';
 import { formatEvent } from '../../../src/lab/check/event.js';
 import { withInitialValue } from '../../../src/lab/check/initial-value.js';
@@ -186,14 +189,14 @@ const rejected: readonly (readonly [name: string, call: Call])[] = [
 ];
 
 for (const [name, call] of rejected) {
-  test(`the field ${name} is rejected by name in ${JSON.stringify(call)}`, async (t) => {
+  test(`RAFT_INVALID_HISTORY names the unsupported field ${name} in ${JSON.stringify(call)}`, async (t) => {
     const error = await t.throwsAsync(verdictOf([call]), { code: 'RAFT_INVALID_HISTORY' });
 
     t.true(error.message.includes(`the unsupported field "${name}"`), error.message);
   });
 }
 
-test('input that the checker would have to guess at is rejected with the reason', async (t) => {
+test('an ambiguous history is rejected with RAFT_INVALID_HISTORY and an explanation', async (t) => {
   const histories: readonly (readonly [Call[], RegExp])[] = [
     [[set(1, { ifRevison: 0 })], /Did you mean 'ifRevision'\?/],
     [[[{ op: 'unlock' }, {}]], /no 'value' field in its unlock event/],
@@ -226,13 +229,13 @@ test('a field that occurs twice in one object is rejected, at any depth', async 
   await t.throwsAsync(read('"key":"x","value":[{"a":{},"\\u0061":2}]'), { message: /"a" twice/ });
 });
 
-test('a field that is undefined is left out of a formatted event', (t) => {
+test('formatEvent() omits fields that are undefined', (t) => {
   const [event] = historyOf([set(1, { ttlMs: undefined })]);
 
   t.false('ttlMs' in JSON.parse(formatEvent(event)));
 });
 
-test('an initial value also applies to keys that only a transaction names', async (t) => {
+test('withInitialValue() also applies to keys that appear only inside a transaction', async (t) => {
   const verdicts = [0, null].map(async (found) => {
     const calls = [steps([{ op: 'get', key: 'x' }], { results: [found] })];
     return (await checkHistory(withInitialValue(operationsOf(historyOf(calls)), 0))).verdict;
@@ -241,7 +244,7 @@ test('an initial value also applies to keys that only a transaction names', asyn
   t.deepEqual(await Promise.all(verdicts), ['linearizable', 'illegal']);
 });
 
-test('checkCalls rejects the fields of a call or an input that it would skip', (t) => {
+test('checkCalls() rejects fields of a call or its input that the model would ignore', (t) => {
   const cases = [
     [registerModel, { input: { op: 'get' }, result: 7 }, /field ['"]result/],
     [registerModel, { input: { ...write } }, /field ['"]input\.key/],

@@ -1,4 +1,7 @@
-/** The formats of histories: the same operations give the same verdict in each of them. */
+/**
+ * Tests reading histories in the formats that Jepsen and Porcupine write (EDN, JSON, tables and
+ * logs). The same operations must get the same verdict in every format. `cas` is compare-and-set.
+ */
 import test from 'ava';
 import { parseEdn } from '../../../src/lab/check/formats/edn.js';
 import { checkCalls, checkHistory, readHistory, registerModel } from '../../../src/lab/index.js';
@@ -54,13 +57,13 @@ const forms: Readonly<Record<string, (entries: readonly Entry[]) => string>> = {
     lines(entries, (entry, at) =>
       map(entry).replace(/}$/, `, :index ${at}, :node "n1", :exception {:via []}, :error :late}`),
     ),
-  'times that go back': (entries) =>
+  'maps with decreasing timestamps': (entries) =>
     lines(entries, (entry, at) => map(entry).replace(/}$/, `, :time ${1_000 - at}}`)),
   'JSON lines': (entries) => lines(entries, (entry) => JSON.stringify(object(entry))),
   'a JSON array': (entries) => JSON.stringify(entries.map(object), undefined, '\t'),
   'history.txt': (entries) => lines(entries, row),
-  'the log of Porcupine': (entries) => lines(entries, (one) => `INFO  jepsen.util - ${row(one)}`),
-  'a whole log': (entries) =>
+  'a Porcupine log': (entries) => lines(entries, (one) => `INFO  jepsen.util - ${row(one)}`),
+  'a full Jepsen log': (entries) =>
     lines(
       entries,
       (one) => `[main] 5 nodes\nINFO [12:00] jepsen worker 1 - jepsen.util ${row(one)}`,
@@ -74,7 +77,7 @@ async function verdictOf(text: string | Buffer): Promise<string> {
 }
 
 for (const [name, form] of Object.entries(forms)) {
-  test(`Jepsen's history is read as ${name}, however it was saved`, async (t) => {
+  test(`a Jepsen history gets the right verdict in every file encoding when formatted as: ${name}`, async (t) => {
     for (const [saving, save] of Object.entries(savings)) {
       t.is(await verdictOf(save(form(entriesUntil(2)))), 'linearizable', saving);
       t.is(await verdictOf(save(form(entriesUntil(3)))), 'linearizable', saving);
@@ -93,7 +96,7 @@ test('events may be given as an array, and each keeps its line number', async (t
   t.like(operation, { key: '}"', outcome: 'ok', line: 2 });
 });
 
-test('a failed cas proves another value only in the log of Porcupine', async (t) => {
+test('a failed cas implies that the value differed only in a Porcupine log, and only if no error is given', async (t) => {
   const rows = [
     '0 :invoke :write 1',
     '0 :ok :write 1',
@@ -107,7 +110,7 @@ test('a failed cas proves another value only in the log of Porcupine', async (t)
   t.is(await verdictOf(`${log} :no-leader`), 'linearizable');
 });
 
-test('a register may hold pairs, and a write of nil empties it', async (t) => {
+test('a register can hold a pair as its value, and writing nil clears it', async (t) => {
   const rows = ['0 :invoke :write [1 2]', '0 :ok :write [1 2]', '0 :invoke :read nil'];
   const emptied = ['0 :ok :read [1 2]', '0 :invoke :write nil', '0 :ok :write nil'];
   const text = [...rows, ...emptied, '0 :invoke :read nil', '0 :ok :read '].join('\n');
@@ -123,7 +126,7 @@ test('the keys true and "true" are different registers', async (t) => {
   t.is(await verdictOf([...rows, ...read].join('\n')), 'illegal');
 });
 
-test('values of EDN are equal only if they are the same', (t) => {
+test('parseEdn() preserves large integers and escapes, ignores order in sets, and distinguishes symbols from strings', (t) => {
   const read = (text: string): unknown => parseEdn(text).value;
 
   t.deepEqual(read('[9007199254740993 -2N 1.5 "a\\n\\u00e9" :a #_ 1 true]'), [
@@ -220,7 +223,11 @@ const refused: readonly (readonly [what: string, text: string, message: RegExp])
     'INFO  jepsen.util - 0 :invoke :read nil\nINFO  jepsen.util - 0 ok :read 1',
     /^Line 2 is not a complete Jepsen operation/,
   ],
-  ['endless brackets', `{:a ${'['.repeat(100_000)}}`, /^Line 1 .* nested more than 500/],
+  [
+    'brackets that are nested too deeply',
+    `{:a ${'['.repeat(100_000)}}`,
+    /^Line 1 .* nested more than 500/,
+  ],
 ];
 
 for (const [what, text, message] of refused) {
@@ -229,13 +236,13 @@ for (const [what, text, message] of refused) {
   });
 }
 
-test('calls of which none is ok prove nothing', (t) => {
+test('checkCalls() returns the verdict unknown if no call succeeded', (t) => {
   const input = { op: 'get' } as const;
 
   t.is(checkCalls(registerModel, []).verdict, 'unknown');
   t.is(checkCalls(registerModel, [{ input, outcome: 'info', invokedAt: 0 }]).verdict, 'unknown');
 });
 
-test("a keyword with a node's name, as Clojure prints it, is read", (t) => {
+test('parseEdn() accepts keywords that contain @ or |, such as the node name :rabbit@n1', (t) => {
   t.deepEqual(parseEdn('[:rabbit@n1 :a|b]').value, [':rabbit@n1', ':a|b']);
 });

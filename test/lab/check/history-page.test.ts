@@ -1,3 +1,7 @@
+/**
+ * Tests the HTML page that visualizes a checked history. The page draws operations on a timeline,
+ * and marks with a dot the point at which each one takes effect in the linearization.
+ */
 import test from 'ava';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
@@ -7,7 +11,7 @@ import { Recorder } from './recorder.js';
 
 const nasty = '</script><img src=x onerror=alert(1)>&"\u2028';
 
-test('the page is one file that asks nothing of any network', async (t) => {
+test('the page is a single file that loads nothing from the network', async (t) => {
   const result = await new Recorder().set([0, 1], 1).check();
   const html = historyPage([{ name: 'a history', result }]);
 
@@ -15,7 +19,7 @@ test('the page is one file that asks nothing of any network', async (t) => {
   t.regex(html, /^<!doctype html>/);
 });
 
-test('what a history holds stays text on the page', async (t) => {
+test("HTML in a history's name, keys and values is escaped", async (t) => {
   const recorder = new Recorder(nasty).set([0, 1], nasty).get([2, 3], nasty);
   const html = historyPage([{ name: nasty, result: await recorder.check() }]);
 
@@ -25,7 +29,7 @@ test('what a history holds stays text on the page', async (t) => {
   t.is(page.text('verdict'), 'linearizable');
 });
 
-test('the page says where a history goes wrong, and draws it with its faults', async (t) => {
+test('the page for an illegal history names the operation that cannot be linearized', async (t) => {
   const recorder = new Recorder().set([0, 1_000], 1).cas([500, 2_000], 1, 2).get([3_000, 4_000], 1);
   const result = await recorder.check();
   const bands = [
@@ -41,7 +45,7 @@ test('the page says where a history goes wrong, and draws it with its faults', a
   );
 });
 
-test('hovering shows the operation, value and faults, on both the time axis and the even axis', async (t) => {
+test('hovering shows the operation, value and active faults, on both the real-time axis and the evenly spaced axis', async (t) => {
   const recorder = new Recorder().set([0, 1_000], 1).cas([500, 2_000], 1, 2).get([3_000, 4_000], 1);
   const bands = [{ name: 'crash', at: 2_500, until: 4_000 }];
   const page = new FakeBrowser(historyPage([{ name: 'h', result: await recorder.check(), bands }]));
@@ -59,13 +63,13 @@ test('hovering shows the operation, value and faults, on both the time axis and 
   t.deepEqual(under(300, 89).slice(2), ['position 2 of 2 in the linearization', 'value: 1 → 2']);
   t.deepEqual(under(620, 59), ['crash', '2.5 µs to 4 µs']);
 
-  // Six moments: the get lies from the fifth to the last.
+  // The evenly spaced axis has six timestamps, and the get spans the last two.
   page.fire('even', 'click');
   t.is(under(620, 119)[0], 'get = 1');
   t.is(under(92 + (1.5 / 6) * 696, 89)[0], 'cas 1 → 2');
 });
 
-test('the page shows who led, also as text, and a fault as a sentence', async (t) => {
+test('the page describes each leader and each fault, in the event list and on hover', async (t) => {
   const result = await new Recorder().set([0, 4_000], 1).check();
   const bands = [{ name: 'the disk of the leader n1 is full', at: 1_000, until: 3_000 }];
   const leaders = [
@@ -87,7 +91,7 @@ test('the page shows who led, also as text, and a fault as a sentence', async (t
   ]);
 });
 
-test('a client keeps its row and its name after a call of unknown outcome', async (t) => {
+test('a client keeps its row and its name after a call with an unknown outcome', async (t) => {
   const call = { op: 'set', key: 'x', client: 'c7' } as const;
   const result = await checkHistory(
     operationsOf([
@@ -108,7 +112,7 @@ test('a client keeps its row and its name after a call of unknown outcome', asyn
   t.regex(under(700)[1] ?? '', /^c7, 3 µs to 4 µs/);
 });
 
-test('dots stand in the order that was found, also of operations that began at one time', async (t) => {
+test('dots are drawn in linearization order, even for operations that started at the same time', async (t) => {
   const recorder = new Recorder().get([0, 1_000], 2).set([0, 1_000], 1).cas([0, 1_000], 1, 2);
   const page = new FakeBrowser(historyPage([{ name: 'h', result: await recorder.check() }]));
 
@@ -122,7 +126,7 @@ test('dots stand in the order that was found, also of operations that began at o
   t.deepEqual(page.lines('detail').slice(2), ['position 3 of 3 in the linearization', 'value: 2']);
 });
 
-test('a key that was not decided blames nobody', async (t) => {
+test('if the verdict is unknown, the page shows where the check stopped instead of blaming an operation', async (t) => {
   const result = await new Recorder().set([0, 1], 1).get([2, 3], 2).check();
   const keys = result.keys.map((key) => ({ ...key, verdict: 'unknown' as const }));
   const page = new FakeBrowser(historyPage([{ name: 'h', result: { verdict: 'unknown', keys } }]));
@@ -132,7 +136,7 @@ test('a key that was not decided blames nobody', async (t) => {
   t.is(page.text('keys'), 'of 1 key');
 });
 
-test('the history of a whole store is one diagram, which explains why a result is wrong', async (t) => {
+test('a whole-store history is drawn as one diagram, which shows what a wrong count should have returned', async (t) => {
   const recorder = new Recorder().set([0, 1_000], 1);
   const events = recorder.events.map((event) => {
     return event.type === 'ok' ? { ...event, revision: 2 } : event;
@@ -154,7 +158,7 @@ test('the history of a whole store is one diagram, which explains why a result i
   t.is(page.lines('detail').at(-1), 'cannot be linearized: it should have returned 1');
 });
 
-test('an empty history has a page, too', async (t) => {
+test('an empty history produces a page titled "Empty history"', async (t) => {
   const page = new FakeBrowser(historyPage([{ name: 'h', result: await new Recorder().check() }]));
 
   t.is(page.text('title'), 'Empty history');

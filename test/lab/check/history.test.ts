@@ -1,3 +1,8 @@
+/**
+ * Tests parsing and validating a history in balsa's own format, which has one JSON event per line.
+ * An operation is an `invoke` event followed by its completion: `ok`, `fail`, or `info` if the
+ * outcome is unknown.
+ */
 import test from 'ava';
 import {
   formatEvent,
@@ -15,7 +20,7 @@ const ok = '{"process":0,"type":"ok","op":"set","key":"x","time":2}';
 const parseEvent = (text: string, line: number): HistoryEvent =>
   validateEvent(parseLine(text, line), line);
 
-/** The history of a text, in chunks of so many bytes. */
+/** Parses a history from text that is delivered in chunks of `chunkBytes` bytes. */
 function read(text: string | Uint8Array, chunkBytes = 7): ReturnType<typeof readHistory> {
   const bytes = typeof text === 'string' ? new TextEncoder().encode(text) : text;
   const chunks: Uint8Array[] = [];
@@ -38,7 +43,7 @@ test('a history has one event per line; CRLF, blank lines and a byte order mark 
   t.deepEqual(await read('\n\n'), []);
 });
 
-test('keys of any script survive being cut into chunks anywhere', async (t) => {
+test('non-ASCII keys are read correctly wherever the chunk boundaries fall', async (t) => {
   const keys = ['ключ', '鍵', '🔑', 'a"b\\c', '', '\u2028'];
   const events = keys.map((key, process): HistoryEvent => {
     return { process, type: 'invoke', op: 'set', key, value: key, time: process };
@@ -87,7 +92,7 @@ test('events are ordered by time, and by line number if their times are equal', 
   );
 });
 
-test('nanoseconds since 1970 are not rounded', async (t) => {
+test('timestamps in nanoseconds since 1970 are parsed without losing precision', async (t) => {
   const [operation] = await read(
     `${invoke.replace('"time":1', '"time":1700000000000000001')}\n` +
       ok.replace('"time":2', '"time":1700000000000000002'),
@@ -111,34 +116,38 @@ test('nanoseconds since 1970 are not rounded', async (t) => {
     t.is(parseEvent(line, 1).time, expected, line);
     t.deepEqual(parseEvent(line, 1).value, parseJson(value), line);
   }
-  // A line that is spelt in another way is read as well.
+  // The timestamp is also exact if the field name contains an escape sequence.
   t.is(
     parseEvent(invoke.replace('"time":1', '"\\u0074ime":1700000000000000001'), 1).time,
     1700000000000000001n,
   );
 });
 
-test('an operation without completion is one of unknown outcome, and so is one with info', async (t) => {
+test('an operation that has no completion, or completes with info, has an unknown outcome', async (t) => {
   const info = ok.replace('"ok"', '"info"');
 
   t.like((await read(invoke))[0], { outcome: 'info', completedAt: undefined });
   t.like((await read(`${invoke}\n${info}`))[0], { outcome: 'info', completedAt: 2 });
-  // The process may go on: what it left behind is no longer open.
+  // After an `info` completion, the same process may start another operation.
   t.is((await read(`${invoke}\n${info}\n${invoke.replace('"time":1', '"time":3')}`)).length, 2);
 });
 
 const wrong: readonly (readonly [problem: string, text: string, message: RegExp])[] = [
-  ['no JSON', `${invoke}\nset x`, /^Line 2 is not valid JSON/],
+  ['a line that is not JSON', `${invoke}\nset x`, /^Line 2 is not valid JSON/],
   ['a line that was cut off', `${invoke}\n${ok.slice(0, 20)}`, /^Line 2 is not valid JSON/],
-  ['no object', `${invoke}\n[]`, /^Line 2 is not an event: expected an object, found \[\]/],
-  ['null', 'null', /^Line 1 is not in a known format: "null"\. Expected a JSON or EDN event/],
   [
-    'no process',
+    'a line that is not an object',
+    `${invoke}\n[]`,
+    /^Line 2 is not an event: expected an object, found \[\]/,
+  ],
+  ['only null', 'null', /^Line 1 is not in a known format: "null"\. Expected a JSON or EDN event/],
+  [
+    'an event without a process',
     invoke.replace('"process":0,', ''),
     /has no 'process' field\. Expected an integer/,
   ],
   [
-    'a process that is none',
+    'a process that is not an integer',
     invoke.replace(':0', ':"a"'),
     /invalid 'process' field \("a"\)\. Expected an integer/,
   ],
@@ -153,7 +162,7 @@ const wrong: readonly (readonly [problem: string, text: string, message: RegExp]
     /invalid 'op' field \("put"\)\. Expected one of get, set, cas, delete/,
   ],
   [
-    'a key that is none',
+    'a key that is not a string',
     invoke.replace('"x"', '1'),
     /invalid 'key' field \(1\)\. Expected a string/,
   ],
@@ -162,37 +171,49 @@ const wrong: readonly (readonly [problem: string, text: string, message: RegExp]
     invoke.replace('"time":1', '"time":1.5'),
     /invalid 'time' field \(1\.5\)/,
   ],
-  ['no time', invoke.replace(',"time":1', ''), /has no 'time' field/],
-  ['a set of null', invoke.replace('"value":1', '"value":null'), /sets a key to null/],
-  ['a set of nothing', invoke.replace('"value":1,', ''), /has no 'value' field in its set event/],
+  ['an event without a time', invoke.replace(',"time":1', ''), /has no 'time' field/],
+  ['a set whose value is null', invoke.replace('"value":1', '"value":null'), /sets a key to null/],
   [
-    'a cas without expected',
+    'a set without a value',
+    invoke.replace('"value":1,', ''),
+    /has no 'value' field in its set event/,
+  ],
+  [
+    'a cas without an expected value',
     invoke.replace('set', 'cas'),
     /has no 'expected' field in its cas event/,
   ],
   [
-    'a get that gives nothing',
+    'a get without a result',
     `${invoke.replace('set', 'get').replace('"value":1,', '')}\n${ok.replace('set', 'get')}`,
     /^Line 2 has no 'value' field in its get event/,
   ],
   [
-    'a delete that gives a number',
+    'a delete that returns a number',
     `${invoke.replace('set', 'delete').replace('"value":1,', '')}\n${ok.replace('"set"', '"delete","value":7')}`,
     /^Line 2 has an invalid 'value' field \(7\) in its delete event/,
   ],
   [
-    'a completion of nothing',
+    'a completion without an invocation',
     ok,
     /^Line 1 completes set "x", but process 0 has no operation in progress/,
   ],
-  ['two completions', `${invoke}\n${ok}\n${ok}`, /^Line 3 completes set "x"/],
+  ['two completions of one operation', `${invoke}\n${ok}\n${ok}`, /^Line 3 completes set "x"/],
   [
-    'two open operations',
+    'two concurrent operations of one process',
     `${invoke}\n${invoke}`,
     /^Line 2 invokes an operation at time 1, while process 0 is still running/,
   ],
-  ['another op', `${invoke}\n${ok.replace('set', 'delete')}`, /^Line 2 completes delete "x", but/],
-  ['another key', `${invoke}\n${ok.replace('"x"', '"y"')}`, /^Line 2 completes set "y", but/],
+  [
+    'a completion with a different op',
+    `${invoke}\n${ok.replace('set', 'delete')}`,
+    /^Line 2 completes delete "x", but/,
+  ],
+  [
+    'a completion with a different key',
+    `${invoke}\n${ok.replace('"x"', '"y"')}`,
+    /^Line 2 completes set "y", but/,
+  ],
   [
     'a completion before its invocation',
     `${invoke}\n${ok.replace('"time":2', '"time":0')}`,
@@ -201,12 +222,12 @@ const wrong: readonly (readonly [problem: string, text: string, message: RegExp]
 ];
 
 for (const [problem, text, message] of wrong) {
-  test(`refused: ${problem}`, async (t) => {
+  test(`a history is rejected with RAFT_INVALID_HISTORY if it contains ${problem}`, async (t) => {
     await t.throwsAsync(() => read(text), { code: 'RAFT_INVALID_HISTORY', message });
   });
 }
 
-test('bytes that are not valid text are rejected', async (t) => {
+test('a history that is not valid UTF-8 is rejected with RAFT_INVALID_HISTORY', async (t) => {
   const bytes = new TextEncoder().encode(`${invoke}\n${ok}`);
   bytes[bytes.lastIndexOf('x'.charCodeAt(0))] = 0x81;
 
@@ -243,14 +264,14 @@ test('large integers are parsed exactly, and digits in strings are left alone @s
     c: 1e20,
   });
   t.is(formatJson(parseJson('[9007199254740993]')), '[9007199254740993]');
-  // Colons that escapes spell stay what they are, and so do thousands of such numbers in one line.
+  // Colons and escaped colons in strings are preserved, and so are many large integers in one line.
   t.is(formatJson(parseJson('["::\\u003a:1",9007199254740993]')), '["::::1",9007199254740993]');
   t.is(formatJson(parseJson('["::::1",9007199254740993]')), '["::::1",9007199254740993]');
   const many = `[${Array(50_000).fill('12345678901234567890').join(',')}]`;
   t.is(formatJson(parseJson(many)), many);
 });
 
-test('a number that a double cannot represent is rejected, as two could compare equal', (t) => {
+test('a number that overflows a double is rejected, because two different ones would compare equal', (t) => {
   for (const number of ['1e400', '-2E+999', `${'9'.repeat(310)}.5`, `1${'0'.repeat(310)}e0`]) {
     t.throws(() => parseJson(`{"a":[${number}]}`), {
       name: 'SyntaxError',
@@ -273,7 +294,7 @@ test('a number that a double cannot represent is rejected, as two could compare 
   t.is(formatJson(parseJson('9'.repeat(400))), '9'.repeat(400));
 });
 
-test('values that mean the same have the same canonical form, and no others', (t) => {
+test('canonicalJson() returns the same text for equal values, and different text for different values', (t) => {
   const same = ['[1.0,0]', '[1,-0]', '[1e0,0.0]'].map((text) => canonicalJson(parseJson(text)));
   t.is(new Set(same).size, 1);
   t.is(canonicalJson(parseJson('{"b":1,"a":2}')), canonicalJson(parseJson('{"a":2,"b":1}')));
@@ -284,7 +305,7 @@ test('values that mean the same have the same canonical form, and no others', (t
   t.is(new Set(different.map((text) => canonicalJson(parseJson(text)))).size, different.length);
 });
 
-test('operations stand in the order of their invocations', (t) => {
+test('operationsOf() sorts operations by invocation time', (t) => {
   const events: HistoryEvent[] = [
     { process: 1, type: 'invoke', op: 'get', key: 'x', time: 5 },
     { process: 0, type: 'invoke', op: 'get', key: 'x', time: 3 },

@@ -1,3 +1,7 @@
+/**
+ * Tests the linearizability checker on handwritten histories of a single key. Most titles begin
+ * with the expected verdict, where `illegal` means not linearizable. `cas` is compare-and-set.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import type { Verdict } from '../../../src/lab/check/search.js';
@@ -10,86 +14,116 @@ interface Case {
 }
 
 const legal: readonly (readonly [string, Case['write']])[] = [
-  ['a key is absent at first', (r) => r.get([0, 1], null).mismatch([2, 3], 1, 2)],
-  ['a read of what was written', (r) => r.set([0, 1], 'a').get([2, 3], 'a')],
-  ['a read during a write, of the old', (r) => r.set([0, 1], 1).set([2, 9], 2).get([3, 4], 1)],
-  ['a read during a write, of the new', (r) => r.set([0, 1], 1).set([2, 9], 2).get([3, 4], 2)],
-  ['equal times are concurrent', (r) => r.set([0, 5], 1).get([5, 6], null)],
-  ['equal times are concurrent, the other way round', (r) => r.get([0, 5], 1).set([5, 6], 1)],
-  ['a write without completion that is seen later', (r) => r.set([0, undefined], 1).get([8, 9], 1)],
-  ['one that is never seen', (r) => r.set([0, undefined], 1).get([8, 9], null)],
+  ['a key is absent before it is first written', (r) => r.get([0, 1], null).mismatch([2, 3], 1, 2)],
+  ['a read returns the value that was written', (r) => r.set([0, 1], 'a').get([2, 3], 'a')],
   [
-    'one that is seen after it was not',
+    'a read during a write returns the old value',
+    (r) => r.set([0, 1], 1).set([2, 9], 2).get([3, 4], 1),
+  ],
+  [
+    'a read during a write returns the new value',
+    (r) => r.set([0, 1], 1).set([2, 9], 2).get([3, 4], 2),
+  ],
+  [
+    'a read that starts exactly when a write ends misses it',
+    (r) => r.set([0, 5], 1).get([5, 6], null),
+  ],
+  ['a read that ends exactly when a write starts sees it', (r) => r.get([0, 5], 1).set([5, 6], 1)],
+  ['a write that never completes is seen later', (r) => r.set([0, undefined], 1).get([8, 9], 1)],
+  ['a write that never completes is never seen', (r) => r.set([0, undefined], 1).get([8, 9], null)],
+  [
+    'a write that never completes is missed by one read and seen by the next',
     (r) => r.set([0, undefined], 1).get([3, 4], null).get([8, 9], 1),
   ],
-  ['one with info', (r) => r.set([0, 2], 1).ending('info', 'timeout').get([8, 9], 1)],
   [
-    'a cas of unknown outcome upon a set of unknown outcome',
+    'a write that timed out is seen later',
+    (r) => r.set([0, 2], 1).ending('info', 'timeout').get([8, 9], 1),
+  ],
+  [
+    'a cas depends on a set, and both have unknown outcomes',
     (r) => r.cas([0, undefined], 1, 2).set([1, undefined], 1).get([8, 9], 2),
   ],
   [
-    'a way of two cas must be used while there is one, and a set can wait',
+    'a value is reached first by two pending cas calls, and later by a pending set',
     (r) => {
       r.set([0, 1], 1).cas([0, undefined], 1, 2).cas([0, undefined], 2, 3).set([0, undefined], 3);
       return r.get([2, 3], 1).get([4, 5], 3).set([6, 7], 5).get([8, 9], 5).get([10, 11], 3);
     },
   ],
   [
-    'a write that only a cas of unknown outcome has seen',
+    'a write is seen only by a cas with an unknown outcome',
     (r) => r.set([0, 100], 5).set([0, 100], 7).cas([1, undefined], 5, 6).get([50, 60], 6),
   ],
-  ['cas of absent', (r) => r.cas([0, 1], null, 1).get([2, 3], 1)],
-  ['cas to absent', (r) => r.set([0, 1], 1).cas([2, 3], 1, null).cas([4, 5], null, 2)],
+  ['a cas creates an absent key', (r) => r.cas([0, 1], null, 1).get([2, 3], 1)],
+  ['a cas deletes a key', (r) => r.set([0, 1], 1).cas([2, 3], 1, null).cas([4, 5], null, 2)],
   [
-    'a failed write is nothing',
+    'a failed write has no effect',
     (r) => r.set([0, 1], 1).ending('fail', 'refused').get([2, 3], null),
   ],
   [
-    'a failed cas without precondition says nothing',
+    'a cas that fails from overload implies nothing about the value',
     (r) => r.set([0, 1], 1).cas([2, 3], 1, 2).ending('fail', 'overloaded').get([4, 5], 1),
   ],
   [
-    'a read of unknown outcome says nothing',
+    'the result of a read with an unknown outcome is ignored',
     (r) => r.get([0, 1], 7).ending('info', 'timeout').get([2, 3], null),
   ],
   [
-    'a failed read says nothing',
+    'the result of a failed read is ignored',
     (r) => r.get([0, 1], 7).ending('fail', 'timeout').get([2, 3], null),
   ],
-  ['deletes', (r) => r.delete([0, 1], false).set([2, 3], 1).delete([4, 5], true).get([6, 7], null)],
-  ['a delete that does not say', (r) => r.set([0, 1], 1).delete([2, 3]).get([4, 5], null)],
-  ['equal values of two writes', (r) => r.set([0, 1], 1).set([2, 3], 1).get([4, 5], 1)],
+  [
+    'deletes report whether the key existed',
+    (r) => r.delete([0, 1], false).set([2, 3], 1).delete([4, 5], true).get([6, 7], null),
+  ],
+  [
+    'a delete does not report whether the key existed',
+    (r) => r.set([0, 1], 1).delete([2, 3]).get([4, 5], null),
+  ],
+  ['two writes store the same value', (r) => r.set([0, 1], 1).set([2, 3], 1).get([4, 5], 1)],
   [
     'objects are equal whatever the order of their fields',
     (r) => r.set([0, 1], { a: 1, b: [2] }).cas([2, 3], { b: [2], a: 1 }, 3),
   ],
   ['numbers are equal by value', (r) => r.set([0, 1], 1.0).get([2, 3], 1).set([4, 5], 0)],
-  ['0 and -0', (r) => r.set([0, 1], 0).get([2, 3], -0)],
+  ['a read returns -0 after a write of 0', (r) => r.set([0, 1], 0).get([2, 3], -0)],
 ];
 
 const illegal: readonly (readonly [string, Case['write']])[] = [
-  ['a read of what nobody wrote', (r) => r.get([0, 1], 1)],
+  ['a read returns a value that was never written', (r) => r.get([0, 1], 1)],
   ['a stale read', (r) => r.set([0, 1], 1).set([2, 3], 2).get([4, 5], 1)],
-  ['a read before the write', (r) => r.get([0, 1], 1).set([2, 3], 1)],
+  ['a read returns a value before its write has started', (r) => r.get([0, 1], 1).set([2, 3], 1)],
   ['a lost update', (r) => r.set([0, 1], 1).get([2, 3], null)],
-  ['time that runs backwards', (r) => r.set([0, 9], 1).get([1, 2], 1).get([3, 4], null)],
-  ['two cas from one value', (r) => r.set([0, 1], 0).cas([2, 9], 0, 1).cas([2, 9], 0, 2)],
-  ['a dirty cas', (r) => r.set([0, 1], 0).cas([2, 3], 1, 2)],
-  ['a cas to absent that was lost', (r) => r.set([0, 1], 1).cas([2, 3], 1, null).get([4, 5], 1)],
-  ['a cas that had to match', (r) => r.set([0, 1], 1).mismatch([2, 3], 1, 2)],
-  ['a cas of absent that had to match', (r) => r.mismatch([0, 1], null, 2)],
+  [
+    'a read misses a write that an earlier read has seen',
+    (r) => r.set([0, 9], 1).get([1, 2], 1).get([3, 4], null),
+  ],
+  [
+    'two cas calls both replace the same value',
+    (r) => r.set([0, 1], 0).cas([2, 9], 0, 1).cas([2, 9], 0, 2),
+  ],
+  ['a cas succeeds although the value differs', (r) => r.set([0, 1], 0).cas([2, 3], 1, 2)],
+  [
+    'a key is read after a cas has deleted it',
+    (r) => r.set([0, 1], 1).cas([2, 3], 1, null).get([4, 5], 1),
+  ],
+  ['a cas fails although the value matches', (r) => r.set([0, 1], 1).mismatch([2, 3], 1, 2)],
+  [
+    'a cas that expects an absent key fails although the key is absent',
+    (r) => r.mismatch([0, 1], null, 2),
+  ],
   [
     'a write that was applied twice',
     (r) => r.set([0, undefined], 1).get([1, 2], 1).set([3, 4], 2).get([5, 6], 2).get([7, 8], 1),
   ],
   ['a failed write that is seen', (r) => r.set([0, 1], 1).ending('fail', 'no').get([2, 3], 1)],
-  ['a delete that missed', (r) => r.set([0, 1], 1).delete([2, 3], false)],
-  ['a delete that found nothing there', (r) => r.delete([0, 1], true)],
-  ['a deleted value', (r) => r.set([0, 1], 1).delete([2, 3], true).get([4, 5], 1)],
-  ['1 is not "1"', (r) => r.set([0, 1], 1).get([2, 3], '1')],
-  ['null is not false', (r) => r.get([0, 1], false)],
+  ['a delete reports an existing key as absent', (r) => r.set([0, 1], 1).delete([2, 3], false)],
+  ['a delete reports an absent key as deleted', (r) => r.delete([0, 1], true)],
+  ['a read returns a deleted value', (r) => r.set([0, 1], 1).delete([2, 3], true).get([4, 5], 1)],
+  ['a read returns "1" after a write of 1', (r) => r.set([0, 1], 1).get([2, 3], '1')],
+  ['a read of an absent key returns false', (r) => r.get([0, 1], false)],
   [
-    'integers that a double cannot tell apart',
+    'a read returns a different integer that rounds to the same double',
     (r) => r.set([0, 1], 9007199254740993n).get([2, 3], 9007199254740992n),
   ],
   [
@@ -112,7 +146,7 @@ for (const { title, verdict, write } of cases) {
   });
 }
 
-test('the operation at which a history goes wrong is named, and all before it is placed', async (t) => {
+test('the result names the first operation that cannot be linearized, and the order of those before it', async (t) => {
   const recorder = new Recorder().set([0, 1], 1).set([2, 3], 2).get([4, 5], 1);
   for (let at = 0; at < 20; at++) recorder.get([10 + 2 * at, 11 + 2 * at], 2);
 
@@ -125,7 +159,7 @@ test('the operation at which a history goes wrong is named, and all before it is
   );
 });
 
-test('keys are independent of each other', async (t) => {
+test('each key gets its own verdict, and one illegal key makes the whole history illegal', async (t) => {
   const good = new Recorder('good').set([0, 1], 1);
   const bad = new Recorder('bad').get([0, 1], 1);
   good.events.push(...bad.events.map((event) => ({ ...event, process: 10 })));
@@ -142,7 +176,7 @@ test('keys are independent of each other', async (t) => {
   );
 });
 
-/** Every subset of so many concurrent operations would be more than any memory holds. */
+/** Enough concurrent operations that a search of all their subsets would run out of memory. */
 const many = 50;
 const repeat = (write: (at: number) => void): void => {
   for (let at = 0; at < many; at++) write(at);
@@ -150,7 +184,7 @@ const repeat = (write: (at: number) => void): void => {
 
 const wide: readonly Case[] = [
   {
-    title: 'concurrent writes and a read of any of them',
+    title: 'writes, then a read of one of the values',
     verdict: 'linearizable',
     write: (r) => {
       repeat((at) => r.set([0, 100], at));
@@ -158,7 +192,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'concurrent writes and reads of two of them',
+    title: 'writes, then reads of two different values',
     verdict: 'illegal',
     write: (r) => {
       repeat((at) => r.set([0, 100], at).get([0, 100], at));
@@ -166,7 +200,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'the same, and a cas that did not match',
+    title: 'writes, then reads of two different values and a failed cas',
     verdict: 'illegal',
     write: (r) => {
       repeat((at) => r.set([0, 100], at).get([0, 100], at));
@@ -174,7 +208,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'writes of unknown outcome that show up one after the other',
+    title: 'writes with unknown outcomes take effect one after another',
     verdict: 'linearizable',
     write: (r) => {
       repeat((at) => r.set([0, undefined], at));
@@ -183,7 +217,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'one of them shows up twice',
+    title: 'a write with an unknown outcome takes effect twice',
     verdict: 'illegal',
     write: (r) => {
       repeat((at) => r.set([0, undefined], at));
@@ -192,7 +226,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'writes of unknown outcome that nobody saw, among cas that did not match',
+    title: 'pending writes and failed cas calls, then a read of an unwritten value',
     verdict: 'illegal',
     write: (r) => {
       repeat((at) => r.set([0, undefined], at).mismatch([0, 50], -1, at));
@@ -200,7 +234,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'a chain of cas, all at once',
+    title: 'a chain of cas calls, then a read of an intermediate value',
     verdict: 'illegal',
     write: (r) => {
       repeat((at) => r.cas([0, 100], at === 0 ? null : at, at + 1));
@@ -208,7 +242,7 @@ const wide: readonly Case[] = [
     },
   },
   {
-    title: 'as many deletes that found something as there are writes and one more',
+    title: 'more successful deletes than writes',
     verdict: 'illegal',
     write: (r) => {
       repeat((at) => r.set([0, 100], at).delete([0, 100], true));
@@ -224,10 +258,10 @@ for (const { title, verdict, write } of wide) {
 }
 
 for (const [title, isWalk] of [
-  ['linearizable: cas between five values', true],
-  ['illegal: cas of which more leave a value than come to it', false],
+  ['linearizable: cas calls among five values', true],
+  ['illegal: cas calls that replace a value more often than it is written', false],
 ] as const) {
-  test(`${many} concurrent operations, ${title}, and sets`, async (t) => {
+  test(`${many} concurrent operations, ${title}, mixed with sets`, async (t) => {
     for (let seed = 0; seed < 10; seed++) {
       const prng = new Prng(seed);
       const recorder = new Recorder().set([0, 1], 0);
@@ -246,7 +280,7 @@ for (const [title, isWalk] of [
   });
 }
 
-test('a search that takes too long is given up, and the verdict is unknown', async (t) => {
+test('a search that exceeds its time limit stops with the verdict unknown', async (t) => {
   const prng = new Prng(1);
   const recorder = new Recorder().set([0, 1], 0);
   let value = 0;
@@ -255,7 +289,7 @@ test('a search that takes too long is given up, and the verdict is unknown', asy
     recorder.cas([2, 100], value, next);
     value = next;
   }
-  // As many come as leave, but there is no way from the others to these.
+  // As many cas calls enter each value as leave it, but the values 10 and 11 are unreachable.
   recorder.cas([2, 100], 10, 11).cas([2, 100], 11, 10);
 
   const { verdict, keys } = await recorder.check(50);

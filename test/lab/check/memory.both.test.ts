@@ -1,4 +1,7 @@
-/** A history that needs more memory than the checker may use gets the verdict `unknown`. */
+/**
+ * Tests that the linearizability checker returns the verdict `unknown`, instead of crashing, when
+ * its search needs more memory than is available.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -13,15 +16,18 @@ async function outcomeOf(name: string): Promise<string> {
   return (await promisify(execFile)(process.execPath, words, { timeout: hangMs })).stdout.trim();
 }
 
-test('checkCalls gives up on a model with large states before the heap is full @slow', async (t) => {
+test('checkCalls() returns unknown before a model with large states fills the heap @slow', async (t) => {
   t.is(await outcomeOf('large states'), 'unknown memory 1');
 });
 
-soak('checkHistory gives up on a hard history, and keeps the order that it found', async (t) => {
-  t.is(await outcomeOf('hard store'), 'unknown memory 1');
-});
+soak(
+  'checkHistory() returns unknown when a search runs out of memory, and keeps its partial linearization',
+  async (t) => {
+    t.is(await outcomeOf('hard store'), 'unknown memory 1');
+  },
+);
 
-test('a search that reaches the size limit of a Map gives up for lack of memory', (t) => {
+test('reaching the maximum size of a Map is reported as running out of memory', (t) => {
   const model: Model<number, null, null> = {
     name: 'full',
     initial: 0,

@@ -1,3 +1,7 @@
+/**
+ * Tests `checkCalls()`, which checks a list of calls for linearizability against a model, using the
+ * built-in models (append, cas, bank) and custom ones.
+ */
 import test from 'ava';
 import { checkCalls } from '../../../src/lab/check/call-check.js';
 import {
@@ -10,7 +14,7 @@ import {
 
 type Turn = readonly [input: object, output?: unknown];
 
-/** One call after the other. */
+/** Builds sequential calls that do not overlap. */
 function inTurn<Input, Output>(
   ...calls: readonly (readonly [Input, Output?])[]
 ): Call<Input, Output>[] {
@@ -20,7 +24,7 @@ function inTurn<Input, Output>(
   });
 }
 
-test('append: a list is read as it was appended to', (t) => {
+test('appendModel accepts a list that is read in append order, and rejects reordered, lost or duplicated items', (t) => {
   const append = (value: number): [{ kind: 'append'; value: number }] => [
     { kind: 'append', value },
   ];
@@ -34,7 +38,7 @@ test('append: a list is read as it was appended to', (t) => {
   t.is(verdict(append(1), read([1, 1])), 'illegal', 'applied twice');
 });
 
-test('append: one of unknown outcome may come at any later time, once', (t) => {
+test('appendModel lets an append with an unknown outcome take effect at any later time, but at most once', (t) => {
   const unknown = { input: { kind: 'append', value: 9 }, outcome: 'info', invokedAt: 0 } as const;
   const reads = (...lists: number[][]): Call<never, never>[] =>
     inTurn(...lists.map((list) => [{ kind: 'read' }, list] as const)) as never;
@@ -47,7 +51,7 @@ test('append: one of unknown outcome may come at any later time, once', (t) => {
   t.is(verdict([9], [9, 9]), 'illegal');
 });
 
-test('cas: a register with a value from the start', (t) => {
+test('casModel starts at 0, and accepts a cas only if its result agrees with the current value', (t) => {
   const verdict = (...calls: Turn[]): string =>
     checkCalls(casModel, inTurn(...calls) as never).verdict;
   const cas = (expected: number, value: number): object => ({ kind: 'cas', expected, value });
@@ -61,7 +65,7 @@ test('cas: a register with a value from the start', (t) => {
   t.is(verdict([cas(0, 1), false]), 'illegal');
 });
 
-test('bank: money is neither made nor lost, and no account falls below 0', (t) => {
+test('bankModel rejects a half-applied transfer and an overdraft', (t) => {
   const model = bankModel({ a: 10, b: 0 });
   const pay = (amount: number): object => ({ kind: 'transfer', from: 'a', to: 'b', amount });
   const verdict = (...calls: Turn[]): string =>
@@ -74,7 +78,7 @@ test('bank: money is neither made nor lost, and no account falls below 0', (t) =
   t.is(verdict([pay(6), true], [pay(6), false]), 'linearizable');
 });
 
-test('a model of one’s own: a queue', (t) => {
+test('a custom queue model yields a linearization for a valid history, and the offending call for an invalid one', (t) => {
   type Input = { readonly enqueue: number } | 'dequeue';
   const queue: Model<readonly number[], Input, number> = {
     name: 'queue',
@@ -106,7 +110,7 @@ test('a model of one’s own: a queue', (t) => {
   t.is(checkCalls(queue, both, { cacheMax: 0 }).verdict, 'unknown');
 });
 
-test('a call that would be skipped by mistake is rejected, and so is an invalid time limit', (t) => {
+test('checkCalls() throws for a call with an invalid outcome or timestamp, and for an invalid limit', (t) => {
   const read = {
     input: { kind: 'read' },
     output: [1],

@@ -4,7 +4,7 @@ import { checkCalls, checkHistory, registerModel } from '../../../src/lab/index.
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 
-test('checkCalls gives up by the clock that it is given', (t) => {
+test('checkCalls() measures its time limit with the clock option, and rejects an invalid clock', (t) => {
   // No order of the writes explains the read, so the search is long.
   const span = { outcome: 'ok', invokedAt: 0, completedAt: 1 } as const;
   const calls = [
@@ -21,7 +21,7 @@ test('checkCalls gives up by the clock that it is given', (t) => {
   t.throws(() => checkCalls(registerModel, [], { clock: {} as never }), invalid);
 });
 
-test('checkHistory accepts a number of threads', async (t) => {
+test('checkHistory() accepts threads: 1, and rejects threads: 0', async (t) => {
   t.like(await checkHistory([], { threads: 1 }), { verdict: 'unknown' });
   await t.throwsAsync(checkHistory([], { threads: 0 }), invalid);
 });

@@ -1,4 +1,7 @@
-/** Small random histories of one key: some of a real register, some with results that are off. */
+/**
+ * Generates small random histories of one key by simulating a register, optionally with some
+ * results falsified.
+ */
 
 import type { Prng } from '../../../src/base/prng.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
@@ -8,17 +11,17 @@ import type { Json } from '../../../src/lab/check/json.js';
 export interface Shape {
   readonly processes: number;
   readonly operations: number;
-  /** Whole numbers from 1 to this are written. */
+  /** Writes use the integers from 1 to this value. */
   readonly values: number;
   readonly infoRate: number;
   /** How often a result is replaced by a random one. */
   readonly lieRate: number;
-  /** Every write has a value of its own. */
+  /** Whether every write uses a different value. */
   readonly isUnique: boolean;
   readonly names: readonly OperationName[];
 }
 
-/** Draws how such a history looks. */
+/** Picks random parameters for a history. */
 export function drawShape(prng: Prng, operations: number): Shape {
   return {
     processes: prng.int(1, 5),
@@ -50,7 +53,7 @@ interface Draft {
   readonly isLie: boolean;
 }
 
-/** The events of a history, by time. */
+/** Generates the events of a history, sorted by time. */
 export function drawHistory(prng: Prng, shape: Shape): HistoryEvent[] {
   const frees = new Array<number>(shape.processes).fill(0);
   const drafts: Draft[] = [];

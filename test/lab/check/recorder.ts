@@ -1,11 +1,13 @@
-/** Writes histories by hand: each operation is a process of its own unless told otherwise. */
+/**
+ * Provides a builder for handwritten histories. By default, each operation gets its own process.
+ */
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import type { OperationName } from '../../../src/lab/check/fields.js';
 import { checkHistory, type HistoryResult } from '../../../src/lab/check/history-check.js';
 import type { Json } from '../../../src/lab/check/json.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 
-/** From when to when; an end of `undefined` is no completion. */
+/** The start and end of an operation. An end of `undefined` means that it never completed. */
 export type Time = readonly [invokedAt: number, completedAt: number | undefined];
 
 export class Recorder {
@@ -29,7 +31,7 @@ export class Recorder {
     return this.#add('cas', time, { expected, value }, { type: 'ok' });
   }
 
-  /** A cas that compared and did not match. */
+  /** Adds a cas that failed because the value did not match. */
   mismatch(time: Time, expected: Json, value: Json): this {
     const end = { type: 'fail', error: 'precondition' } as const;
     return this.#add('cas', time, { expected, value }, end);
@@ -40,7 +42,7 @@ export class Recorder {
     return this.#add('delete', time, {}, { type: 'ok', ...value });
   }
 
-  /** The last operation ends like this instead. */
+  /** Changes the completion of the most recently added operation. */
   ending(type: 'fail' | 'info', error: string): this {
     const last = this.events.pop();
     if (last === undefined) throw new Error('nothing to end');

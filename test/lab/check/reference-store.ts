@@ -1,4 +1,7 @@
-/** A store in the fewest words, to compare the model with. It shares no code with it. */
+/**
+ * Provides a minimal store implementation against which the checker's store model is compared. The
+ * two share no code.
+ */
 import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
 import type { Json } from '../../../src/lab/check/json.js';
 
@@ -29,7 +32,7 @@ export class ReferenceStore {
   #entries = new Map<string, Stored>();
   readonly #past = new Map<number, Map<string, Stored>>();
 
-  /** With `keepsPast`, `list` can look back. That costs a copy for each revision. */
+  /** With `keepsPast`, `list` can read earlier revisions, at the cost of one copy per revision. */
   constructor(keepsPast: boolean) {
     this.keepsPast = keepsPast;
   }
@@ -83,7 +86,7 @@ export class ReferenceStore {
     return { succeeded: true, revision: this.revision, results };
   }
 
-  /** Deletes what belongs to a lease. */
+  /** Deletes the keys that are attached to a lease. */
   revoke(leaseId: string): void {
     const changes: SeenEntry[] = [];
     const revision = this.revision + 1;

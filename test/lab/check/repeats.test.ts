@@ -1,4 +1,10 @@
-/** What the check makes of named writes, and of the claims of `settle()`. */
+/**
+ * Tests how the linearizability checker handles retries and settled writes.
+ *
+ * Calls with the same `writeName` are attempts of one write, which may take effect only once. A
+ * write is "settled" when `error.settle()` has reported afterwards whether it was applied. Most
+ * titles begin with the expected verdict, where `illegal` means not linearizable.
+ */
 import test from 'ava';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
@@ -18,48 +24,68 @@ const set = (value: number, revision: number): Call => [{ op: 'set', value }, { 
 const paid: Call = [pay, { value: 1 }];
 
 const right: Readonly<Record<string, readonly Call[]>> = {
-  'a repeat gets the first answer': [paid, set(7, 3), paid, get(7)],
-  'a repeat tells what became of the first call': [[pay, unknown], get(1), paid, get(1)],
-  'a repeat does what the first call did not': [[pay, rejected], get(null), paid, get(1)],
-  'a repeat is refused': [paid, [pay, unknown], [pay, rejected], get(1)],
-  'a repeat is settled as done': [paid, [pay, done(2)], get(1)],
-  'a repeat gets the first mismatch': [[swap, mismatch], set(1, 2), [swap, mismatch], get(1)],
-  'a repeat of a mismatch is settled as not done': [
+  'a retry gets the first response': [paid, set(7, 3), paid, get(7)],
+  'a retry reveals the result of a call with an unknown outcome': [
+    [pay, unknown],
+    get(1),
+    paid,
+    get(1),
+  ],
+  'a retry applies a write whose first attempt was rejected': [
+    [pay, rejected],
+    get(null),
+    paid,
+    get(1),
+  ],
+  'retries of an applied write fail': [paid, [pay, unknown], [pay, rejected], get(1)],
+  'a retry is settled as applied': [paid, [pay, done(2)], get(1)],
+  'a retry of a failed cas fails, although it would now match': [
+    [swap, mismatch],
+    set(1, 2),
+    [swap, mismatch],
+    get(1),
+  ],
+  'a retry of a failed cas is settled as not applied': [
     [swap, mismatch],
     [swap, notDone],
   ],
-  'a repeat gets the mismatch of a call that is settled as not done': [
+  'a retry fails after a cas was settled as not applied': [
     [swap, notDone],
     set(1, 2),
     [swap, mismatch],
   ],
-  'a settled delete has taken its revision': [set(1, 2), [remove, late(3)], set(2, 4), get(2)],
-  'a settled delete has found nothing': [[remove, late(1)], set(1, 2), get(1)],
-  'two settled deletes name one revision': [set(1, 2), [remove, late(3)], [remove, late(3)]],
+  'a settled delete reports the revision that it created': [
+    set(1, 2),
+    [remove, late(3)],
+    set(2, 4),
+    get(2),
+  ],
+  'a settled delete of an absent key creates no revision': [[remove, late(1)], set(1, 2), get(1)],
+  'two settled deletes report the same revision': [set(1, 2), [remove, late(3)], [remove, late(3)]],
 };
 
 const wrong: Readonly<Record<string, readonly Call[]>> = {
-  'a repeat gets another sum': [paid, [pay, { value: 2 }]],
-  'a repeat gets another revision': [
+  'a retried increment returns a different sum': [paid, [pay, { value: 2 }]],
+  'a retry returns a different revision': [
     [pay, done(2)],
     [pay, done(3)],
   ],
-  'a repeat gets the first answer and has an effect': [paid, paid, get(2)],
-  'a repeat of unknown outcome has a second effect': [paid, [pay, unknown], get(2)],
-  'two calls of unknown outcome both have an effect': [[pay, unknown], [pay, unknown], get(2)],
-  'a rejected call has an effect before its repeat': [[pay, rejected], get(1), paid],
-  'a repeat matches after a mismatch': [[swap, mismatch], set(1, 2), [swap, { revision: 3 }]],
-  'a write that is done is settled as not done': [paid, [pay, notDone]],
-  'a write that is settled as not done is done by a repeat': [[pay, notDone], paid],
-  'a write that is settled as not done shows after a repeat': [
+  'a retry gets the first response but is applied again': [paid, paid, get(2)],
+  'a retry with an unknown outcome is applied again': [paid, [pay, unknown], get(2)],
+  'two attempts with unknown outcomes are both applied': [[pay, unknown], [pay, unknown], get(2)],
+  'a rejected write is visible before its retry': [[pay, rejected], get(1), paid],
+  'a retry of a failed cas succeeds': [[swap, mismatch], set(1, 2), [swap, { revision: 3 }]],
+  'an applied write is settled as not applied': [paid, [pay, notDone]],
+  'a write is settled as not applied, but its retry succeeds': [[pay, notDone], paid],
+  'a write is settled as not applied, but is visible after a retry': [
     [pay, notDone],
     [pay, unknown],
     get(1),
   ],
-  'a write that is settled as not done shows': [[pay, notDone], get(1)],
-  'a write that is settled as done is missing': [[pay, done(2)], get(null)],
-  'a settled delete names the revision of a set': [set(1, 2), [remove, late(2)], get(null)],
-  'a settled delete names a revision after its effect': [
+  'a write is settled as not applied, but is visible': [[pay, notDone], get(1)],
+  'a write is settled as applied, but is not visible': [[pay, done(2)], get(null)],
+  'a settled delete reports the revision of a set': [set(1, 2), [remove, late(2)], get(null)],
+  'a settled delete reports a revision later than its effect': [
     ...[set(1, 2), [remove, late(9)] as const, get(null), set(2, 4)],
   ],
 };

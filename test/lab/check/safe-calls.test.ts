@@ -1,4 +1,10 @@
-/** What the check makes of idempotency keys, fences, TTLs, and ranges in transactions. */
+/**
+ * Tests how the linearizability checker handles idempotency keys, fenced writes, TTLs, and range
+ * reads inside transactions.
+ *
+ * A fenced write may take effect only while its lock is held. Most titles begin with the expected
+ * verdict, where `illegal` means not linearizable.
+ */
 import test from 'ava';
 import type { SeenStep } from '../../../src/lab/check/fields.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
@@ -44,23 +50,37 @@ const version = (version: number): Call => [
 ];
 
 const right: Readonly<Record<string, readonly Call[]>> = {
-  'a key gives its first answer again': [paid, repeated, get(1)],
-  'a key tells what became of a call': [[pay, unknown], get(1), repeated],
-  'a call that is not done leaves its key free': [
+  'a retry with an idempotency key gets the first response': [paid, repeated, get(1)],
+  'a retry reveals the result of a call with an unknown outcome': [
+    [pay, unknown],
+    get(1),
+    repeated,
+  ],
+  'a call that was not applied leaves its idempotency key unused': [
     [pay, notDone],
     [other, { value: 1 }],
     [pay, used],
   ],
-  'a call in doubt may have taken its key': [[pay, unknown], [other, used], get(1)],
-  'a failed check leaves its key free': [
+  'a call with an unknown outcome has used its idempotency key': [
+    [pay, unknown],
+    [other, used],
+    get(1),
+  ],
+  'a transaction whose check fails leaves its idempotency key unused': [
     set(1),
     [create, mismatch],
     [{ op: 'delete' }, {}],
     [create, {}],
     get(5),
   ],
-  'a fenced write ends after its lock': [lock(1), [fenced, { time: 99 }], broken, lock(2), get(5)],
-  'a broken lock is also released': [
+  'a fenced write starts under its lock and completes after losing it': [
+    lock(1),
+    [fenced, { time: 99 }],
+    broken,
+    lock(2),
+    get(5),
+  ],
+  'the holder releases a lock that was already released by force': [
     lock(1),
     broken,
     lock(2),
@@ -75,7 +95,7 @@ const right: Readonly<Record<string, readonly Call[]>> = {
     ttl(-1),
     get(1),
   ],
-  'a watch does not tell which expire was done': [
+  'two expire calls with unknown outcomes look the same to a watch': [
     [write, { revision: 2 }],
     [{ op: 'expire', ttlMs: hourMs }, unknown],
     [{ op: 'expire', ttlMs: 2 * hourMs }, unknown],
@@ -94,13 +114,15 @@ const right: Readonly<Record<string, readonly Call[]>> = {
       { revision: 4, entries: [{ key: 'x', value: 5 }] },
     ],
   ],
-  'an absent key gets no value and no TTL': [
+  'ifPresent and expire fail for an absent key': [
     [{ ...write, ifPresent: true }, mismatch],
     [{ op: 'expire', ttlMs: 1 }, mismatch],
     ttl(null),
   ],
-  'a range shows the own write': [code([write, { op: 'keys', range }], [null, ['x']])],
-  'a settled transaction has undone its own write': [
+  'a range read sees the write of its own transaction': [
+    code([write, { op: 'keys', range }], [null, ['x']]),
+  ],
+  'a transaction that deletes its own write creates no revision': [
     [
       { op: 'transaction', steps: [write, { op: 'delete', key: 'x' }], isInteractive: true },
       { revision: 2, isSettled: true, time: 99 },
@@ -111,32 +133,45 @@ const right: Readonly<Record<string, readonly Call[]>> = {
       { revision: 2, entries: [{ key: 'y', value: 1 }] },
     ],
   ],
-  'two writes of a transaction are one change': [twice, version(1)],
+  'two writes to a key in one transaction create one version': [twice, version(1)],
 };
 
 const wrong: Readonly<Record<string, readonly Call[]>> = {
-  'a key is done twice': [paid, repeated, get(2)],
-  'two calls in doubt are done under one key': [[pay, unknown], [pay, unknown], get(2)],
-  'a key gives another answer': [paid, [pay, { value: 2 }]],
-  'another fingerprint gets the first answer': [paid, [other, { value: 1 }]],
-  'another write is done under a used key': [paid, [{ ...write, onceKey: 'a' }, unknown], get(5)],
-  'a free key is refused': [[pay, used]],
-  'the same write is refused': [paid, [pay, used]],
-  'a first call is called a repeat': [repeated],
-  'a repeat is called the first': [paid, paid],
-  'a failed check is answered again': [
+  'a write with an idempotency key is applied twice': [paid, repeated, get(2)],
+  'two calls with unknown outcomes and one idempotency key are both applied': [
+    [pay, unknown],
+    [pay, unknown],
+    get(2),
+  ],
+  'a retry with an idempotency key gets a different response': [paid, [pay, { value: 2 }]],
+  'a call with a different fingerprint gets the first response': [paid, [other, { value: 1 }]],
+  'a different write is applied under a used idempotency key': [
+    paid,
+    [{ ...write, onceKey: 'a' }, unknown],
+    get(5),
+  ],
+  'an unused idempotency key is rejected as used': [[pay, used]],
+  'an identical retry is rejected because its idempotency key is used': [paid, [pay, used]],
+  'a first call is reported as a duplicate': [repeated],
+  'a duplicate is reported as a first call': [paid, paid],
+  'a retry repeats the failure of a check that would now pass': [
     set(1),
     [create, mismatch],
     [{ op: 'delete' }, {}],
     [create, mismatch],
   ],
-  'a used key has its check judged again': [
+  'a retry of an applied transaction evaluates its check again': [
     [create, {}],
     [create, mismatch],
   ],
-  'a fenced write begins after its lock': [lock(1), broken, [fenced, {}]],
-  'a fenced write lands after its lock': [lock(1), [fenced, { time: 99 }], broken, get(null)],
-  'a fenced write in doubt lands after its lock': [
+  'a fenced write starts after its lock is lost, and succeeds': [lock(1), broken, [fenced, {}]],
+  'a fenced write takes effect after its lock is lost': [
+    lock(1),
+    [fenced, { time: 99 }],
+    broken,
+    get(null),
+  ],
+  'a fenced write with an unknown outcome takes effect after its lock is lost': [
     lock(1),
     [
       { ...unlock, process: 0 },
@@ -147,14 +182,16 @@ const wrong: Readonly<Record<string, readonly Call[]>> = {
     get(5),
   ],
   'keepTtl drops a TTL': [lasting, set(2, { keepTtl: true }), ttl(-1)],
-  'expire leaves a shorter TTL': [lasting, [{ op: 'expire', ttlMs: 2 * hourMs }, {}], ttl(hourMs)],
-  'expire leaves a longer TTL': [lasting, [{ op: 'expire', ttlMs: 100 }, {}], ttl(hourMs)],
-  'persist finds a TTL that is not there': [set(1), [{ op: 'persist' }, {}]],
+  'expire fails to extend a TTL': [lasting, [{ op: 'expire', ttlMs: 2 * hourMs }, {}], ttl(hourMs)],
+  'expire fails to shorten a TTL': [lasting, [{ op: 'expire', ttlMs: 100 }, {}], ttl(hourMs)],
+  'persist succeeds for a key without a TTL': [set(1), [{ op: 'persist' }, {}]],
   'ifPresent creates a key': [set(1, { ifPresent: true })],
-  'a range misses a key': [set(1), code([{ op: 'count', range }, write], [0])],
-  'a range misses the own write': [code([write, { op: 'entries', range }], [null, []])],
-  'a range returns no list': [code([{ op: 'entries', range }], [7])],
-  'two writes of a transaction are two changes': [twice, version(2)],
+  'a range read misses a key': [set(1), code([{ op: 'count', range }, write], [0])],
+  'a range read misses the write of its own transaction': [
+    code([write, { op: 'entries', range }], [null, []]),
+  ],
+  'a range read returns something other than a list': [code([{ op: 'entries', range }], [7])],
+  'two writes to a key in one transaction create two versions': [twice, version(2)],
 };
 
 for (const [verdict, cases] of [
@@ -168,7 +205,7 @@ for (const [verdict, cases] of [
   }
 }
 
-test('a safe call that lacks a required field is rejected', (t) => {
+test('an expire, ttl, fenced write or range step that lacks a required field is rejected', (t) => {
   const calls: Call[] = [
     [{ op: 'expire' }, {}],
     [{ op: 'ttl' }, {}],

@@ -1,3 +1,7 @@
+/**
+ * Tests `checkStore()`, which checks a history of the whole store for linearizability, including
+ * revisions, transactions, watches, leases and locks. The verdict `illegal` means not linearizable.
+ */
 import { Prng } from '../../../src/base/prng.js';
 import { systemClock } from '../../../src/base/time/clock.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
@@ -32,7 +36,7 @@ function check(events: readonly HistoryEvent[]): StoreResult {
 
 type Fields = Partial<HistoryEvent>;
 
-/** One operation of a process of its own: `[from, to, op, request, answer]`. */
+/** One operation, which gets its own process: `[from, to, op, request, response]`. */
 type Line = readonly [number, number, OperationName, Fields, Fields];
 
 function historyOf(lines: readonly Line[]): HistoryEvent[] {
@@ -63,7 +67,7 @@ const seen = (key: string, value: number, version: number, revision: number) => 
   return { key, value, version, createRevision: revision - version + 1, revision };
 };
 
-/** Each history is right until the last line, and wrong with it. */
+/** Each history is linearizable without its last line, and illegal with it. */
 const wrong: Readonly<Record<string, readonly Line[]>> = {
   'a stale read that reports its old revision': [
     setX(0, 1, 1, 2),
@@ -75,7 +79,7 @@ const wrong: Readonly<Record<string, readonly Line[]>> = {
     setX(2, 3, 2, 3),
     [4, 5, 'get', { key: 'x' }, { value: 1 }],
   ],
-  'a write that took an older revision than one that ended before it began': [
+  'a write gets a lower revision than one that completed before it started': [
     setX(0, 1, 1, 5),
     [2, 3, 'set', { key: 'y', value: 1 }, { revision: 4 }],
   ],
@@ -87,7 +91,7 @@ const wrong: Readonly<Record<string, readonly Line[]>> = {
     setX(0, 1, 1, 2),
     [2, 3, 'entries', all, { entries: [] }],
   ],
-  'an increment that was done twice': [
+  'an increment that was applied twice': [
     [0, 1, 'increment', { key: 'n', value: 1 }, { value: 1 }],
     [2, 3, 'increment', { key: 'n', value: 1 }, { value: 2 }],
     [4, 5, 'get', { key: 'n' }, { value: 3 }],
@@ -106,12 +110,12 @@ const wrong: Readonly<Record<string, readonly Line[]>> = {
     setX(2, 9, 3344, 3),
     [3, 8, 'get', { key: 'x' }, { value: 1144 }],
   ],
-  'a transaction whose check cannot have held': [
+  'a transaction commits although its check must have failed': [
     setX(0, 1, 1, 2),
     setX(2, 3, 2, 3),
     [4, 5, 'transaction', { steps: [{ op: 'check', key: 'x', revision: 2 }, ...transfer] }, {}],
   ],
-  'a read of the past that shows something else': [
+  'a read of an earlier revision returns a newer value': [
     setX(0, 1, 1, 2),
     setX(2, 3, 2, 3),
     [4, 5, 'entries', { range: {}, revision: 2 }, { entries: [{ key: 'x', value: 2 }] }],
@@ -121,20 +125,20 @@ const wrong: Readonly<Record<string, readonly Line[]>> = {
     setX(2, 3, 2, 3),
     [0, 9, 'watch', { range: {}, since: 1 }, { revision: 3, entries: [{ key: 'x', value: 2 }] }],
   ],
-  'a watch that begins too late': [
+  'a watch that misses the first change after it started': [
     [0, 9, 'watch', all, { revision: 3, entries: [{ key: 'x', value: 2 }] }],
     setX(1, 2, 1, 2),
     setX(3, 4, 2, 3),
   ],
-  'a watch that tells a change twice': [
+  'a watch that delivers a change twice': [
     setX(0, 1, 1, 2),
     [0, 9, 'watch', { range: {}, since: 2 }, { revision: 2, entries: [{ key: 'x', value: 1 }] }],
   ],
-  'a watch that tells half of a revision': [
+  'a watch that delivers half of a revision': [
     [0, 1, 'transaction', { steps: transfer }, { revision: 2 }],
     [0, 9, 'watch', { range: {}, since: 1 }, { revision: 2, entries: accounts.slice(1) }],
   ],
-  'a key that ended before its time': [
+  'a key that expired before its TTL had passed': [
     [0, 1, 'set', { key: 'x', value: 1, ttlMs: 1 }, { revision: 2 }],
     [999_000, 999_001, 'get', { key: 'x' }, { value: null }],
   ],
@@ -161,20 +165,20 @@ for (const [title, lines] of Object.entries(wrong)) {
 }
 
 const right: Readonly<Record<string, readonly Line[]>> = {
-  'a write that took its revision before one that began earlier': [
+  'a write gets a lower revision than a concurrent write that started earlier': [
     setX(0, 9, 1, 3),
     [1, 8, 'set', { key: 'y', value: 1 }, { revision: 2 }],
   ],
-  'a watch of everything from now on': [
+  'a watch without a start revision sees only later changes': [
     setX(0, 1, 1, 2),
     [2, 9, 'watch', all, { revision: 3, entries: [{ key: 'x', value: 2 }] }],
     setX(3, 4, 2, 3),
   ],
-  'a key that ended with its time': [
+  'a key that expired after its TTL had passed': [
     [0, 1, 'set', { key: 'x', value: 1, ttlMs: 1 }, { revision: 2 }],
     [1_000_002, 1_000_003, 'get', { key: 'x' }, { value: null }],
   ],
-  'one holder of a lock after the other': [
+  'two clients hold a lock one after the other': [
     [0, 1, 'lock', { key: 'l' }, { value: 2 }],
     [0, 9, 'lock', { key: 'l' }, { value: 4 }],
     [4, 5, 'unlock', { key: 'l', value: 2, process: 0 }, { process: 0 }],
@@ -187,7 +191,7 @@ for (const [title, lines] of Object.entries(right)) {
   });
 }
 
-sized('what a store does that is right is linearizable @slow', (t) => {
+sized('random histories of a correct store are linearizable @slow', (t) => {
   for (const seed of seedsOf('store histories', { quick: 100, full: 10_000, first: 0 })) {
     const prng = new Prng(seed);
     const shape = {
@@ -206,7 +210,7 @@ sized('what a store does that is right is linearizable @slow', (t) => {
 });
 
 sized(
-  'the check agrees with one that tries every order, on small histories that may be wrong @slow',
+  'on small, randomly corrupted histories, checkStore() has no false alarms and misses few errors that brute force finds @slow',
   (t) => {
     const counts = { agreed: 0, illegal: 0, missed: 0 };
     for (const seed of seedsOf('store histories', { quick: 400, full: 20_000, first: 0 })) {
@@ -228,7 +232,7 @@ sized(
       const { verdict, reason } = check(events);
       if (isRight) t.is(verdict, 'linearizable', `seed ${seed}: ${reason}`);
       else if (verdict === 'illegal') counts.illegal += 1;
-      // The check does not know whether others, who are not in the history, took a revision.
+      // The checker cannot tell whether a client outside the history created a revision.
       else if (!spoilsRevisions) counts.missed += 1;
       counts.agreed += 1;
     }
@@ -237,15 +241,18 @@ sized(
   },
 );
 
-soak('a long history with every method and two watches is checked without a search', (t) => {
-  const shape = { processes: 16, operations: 20_000, keys: 50, infoRate: 0.02, tells: true };
-  const watches = [{}, { prefix: 'm' }];
-  const events = drawStoreHistory(new Prng(1), { ...shape, watches, ops: methods });
-  const isLate = ({ op, type, key, time }: HistoryEvent): boolean =>
-    op === 'increment' && type === 'ok' && key === 'nk7' && Number(time) > 100_000;
-  const at = events.findIndex(isLate);
-  const spoilt = events.with(at, { ...(events[at] as HistoryEvent), value: -1 });
+soak(
+  'a history of 20,000 operations and two watches is linearizable, and illegal once one result is corrupted',
+  (t) => {
+    const shape = { processes: 16, operations: 20_000, keys: 50, infoRate: 0.02, tells: true };
+    const watches = [{}, { prefix: 'm' }];
+    const events = drawStoreHistory(new Prng(1), { ...shape, watches, ops: methods });
+    const isLate = ({ op, type, key, time }: HistoryEvent): boolean =>
+      op === 'increment' && type === 'ok' && key === 'nk7' && Number(time) > 100_000;
+    const at = events.findIndex(isLate);
+    const spoilt = events.with(at, { ...(events[at] as HistoryEvent), value: -1 });
 
-  t.is(check(events).verdict, 'linearizable');
-  t.is(check(spoilt).verdict, 'illegal');
-});
+    t.is(check(events).verdict, 'linearizable');
+    t.is(check(spoilt).verdict, 'illegal');
+  },
+);

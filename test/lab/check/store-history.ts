@@ -1,4 +1,7 @@
-/** Histories of a store with many clients, drawn at random: right ones, to be checked or spoilt. */
+/**
+ * Generates random, correct histories of a store with many clients, and can corrupt them
+ * afterwards.
+ */
 
 import type { Prng } from '../../../src/base/prng.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
@@ -10,16 +13,16 @@ export interface StoreShape {
   readonly processes: number;
   readonly operations: number;
   readonly keys: number;
-  /** How often nobody learns the outcome. */
+  /** The fraction of operations whose outcome is unknown. */
   readonly infoRate: number;
   /** The ranges of the watches, each from revision 1 on. */
   readonly watches: readonly SeenRange[];
-  /** Whether writes tell their revision. */
+  /** Whether writes report their revision. */
   readonly tells: boolean;
   readonly ops: readonly DrawnOperation[];
 }
 
-/** Watches are drawn at the end, and each lock is released. */
+/** The operations to pick from. Watches and unlocks are added automatically. */
 export type DrawnOperation = Exclude<HistoryEvent['op'], 'watch' | 'unlock'>;
 
 type Untimed = Partial<HistoryEvent>;
@@ -29,7 +32,7 @@ interface Action {
   readonly run: () => void;
 }
 
-/** Draws a history, and returns its events by time. */
+/** Generates a history, and returns its events sorted by time. */
 export function drawStoreHistory(prng: Prng, shape: StoreShape): HistoryEvent[] {
   return new Drawing(prng, shape).run();
 }
@@ -40,18 +43,18 @@ class Drawing {
   readonly #store: ReferenceStore;
   readonly #events: HistoryEvent[] = [];
   readonly #actions: Action[] = [];
-  /** When each revision came. */
+  /** The time at which each revision was created. */
   readonly #times: number[] = [];
   readonly #leases: string[] = [];
   #left: number;
   #process: number;
   #value = 0;
   #token = 0;
-  /** The last token that was given, and who has the lock. */
+  /** The last token that was issued, and the holder of the lock. */
   #given = 0;
   #holder: number | undefined;
   #now = 0;
-  /** The request that is drawn now gets lost on its way. */
+  /** Whether the request that is being generated gets lost. */
   #isLost = false;
 
   constructor(prng: Prng, shape: StoreShape) {
@@ -76,7 +79,7 @@ class Drawing {
     return this.#events.sort((a, b) => Number(a.time) - Number(b.time));
   }
 
-  /** Does something up to so many ns from now. */
+  /** Schedules an action after a random delay, up to the given number of nanoseconds. */
   #after(within: number, run: () => void, atLeast = 1): void {
     const at = this.#now + atLeast + this.#prng.int(0, within);
     let place = this.#actions.length;
@@ -110,7 +113,7 @@ class Drawing {
     });
   }
 
-  /** Draws an operation and does it now, unless it gets lost. */
+  /** Generates an operation and applies it immediately, unless its request gets lost. */
   #act(op: DrawnOperation): { readonly request: Untimed; readonly answer: Untimed } {
     const prng = this.#prng;
     const key = `k${prng.int(1, this.#shape.keys)}`;
@@ -220,7 +223,7 @@ class Drawing {
     return { ...(result === null ? {} : { value: isDelete ? result === 1 : result }), ...told };
   }
 
-  /** Takes the lock as soon as it is free, which is after the last one who wanted it. */
+  /** Acquires the lock as soon as all earlier waiters have released it. */
   #lock(process: number): void {
     this.#token += 1;
     const token = this.#token;
@@ -256,7 +259,7 @@ class Drawing {
     take();
   }
 
-  /** All that a watch hears of; it may lag behind. */
+  /** Generates the events that a watch receives, possibly with a lag. */
   #watch(range: SeenRange): void {
     this.#process += 1;
     const base = { process: this.#process, op: 'watch', key: '' } as const;
@@ -274,7 +277,7 @@ class Drawing {
   }
 }
 
-/** Changes one answer of a history a little. It may still be right. */
+/** Slightly changes one response in a history. The result may still be linearizable. */
 export function spoil(
   prng: Prng,
   events: readonly HistoryEvent[],

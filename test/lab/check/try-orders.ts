@@ -1,10 +1,13 @@
-/** Whether a small history of a store is right, by trying every order: simple to believe. */
+/**
+ * Provides a linearizability check for small histories of a whole store that tries every order. It
+ * is simple enough to serve as the reference for `checkStore()`.
+ */
 import type { SeenStep } from '../../../src/lab/check/fields.js';
 import { canonicalJson, type Json } from '../../../src/lab/check/json.js';
 import type { Operation } from '../../../src/lab/check/operation.js';
 import { type Outcome, ReferenceStore } from './reference-store.js';
 
-/** For all operations but watches and locks, and without keys that end by themselves. */
+/** Whether some order explains the history. Watches, locks and TTLs are not supported. */
 export function isExplained(operations: readonly Operation[]): boolean {
   const telling = operations.filter(
     ({ outcome, error }) => outcome !== 'fail' || error === 'precondition',
@@ -30,7 +33,7 @@ function isBefore({ outcome, completedAt }: Operation, next: Operation): boolean
   return outcome !== 'info' && completedAt !== undefined && completedAt < next.invokedAt;
 }
 
-/** Does an operation, and tells whether the store answers as it did in the history. */
+/** Applies an operation, and returns whether the store's response matches the history. */
 function fits(store: ReferenceStore, operation: Operation): boolean {
   const { op, key, value = null, expected, outcome, result, invocation, completion } = operation;
   const { range = {}, revision, limit, reverse, ifRevision, leaseId, steps = [] } = invocation;

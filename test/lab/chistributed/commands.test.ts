@@ -1,3 +1,8 @@
+/**
+ * Tests the script commands of `balsa chi`, which reimplements the teaching tool chistributed.
+ * Their output must match the original's, including its Python error messages. Numbers such as §4
+ * cite sections of a description of the original tool that is kept outside this repository.
+ */
 import test from 'ava';
 import { exception, started, transcribeLines } from './transcript.js';
 
@@ -14,7 +19,7 @@ for (const command of withNode) {
   });
 }
 
-test('the tool does not know the commands of balsa chi (§3)', async (t) => {
+test("strict mode reports balsa's additional commands as unknown syntax (§3)", async (t) => {
   const lines = ['drop 3 to node-1', 'status', 'crash -n node-1', 'show_queue'];
   const { stdout } = await transcribeLines(lines, { isStrict: true });
 
@@ -29,7 +34,7 @@ test('the tool does not know the commands of balsa chi (§3)', async (t) => {
   );
 });
 
-test('an unknown command prints the word, a space and the rest (§3)', async (t) => {
+test('an unknown command prints "Unknown syntax", followed by its name and arguments (§3)', async (t) => {
   const { stdout } = await transcribeLines(['stop -n node-1 "a  b"', 'exit', 'GET -k A', 'fail x']);
 
   t.is(
@@ -44,7 +49,7 @@ test('an unknown command prints the word, a space and the rest (§3)', async (t)
   );
 });
 
-test('a wrong option prints one line and the usage, and the command is not run (§3)', async (t) => {
+test('an unknown option prints an error and the usage text, and the command is not run (§3)', async (t) => {
   const { stdout, cluster } = await transcribeLines(['start -n node-1 --nope', 'wait --help']);
 
   t.is(
@@ -68,7 +73,7 @@ test('a wrong option prints one line and the usage, and the command is not run (
   t.deepEqual(cluster?.calls, []);
 });
 
-test('an open quote is an invalid syntax, and the run goes on (§3.6)', async (t) => {
+test('an unclosed quote is reported as invalid syntax, and the script continues (§3.6)', async (t) => {
   const { stdout, stderr } = await transcribeLines(['set -v "open', 'show_queue']);
 
   t.is(stderr, 'ERROR: Invalid syntax: No closing quotation\n');
@@ -85,7 +90,7 @@ test('pipes, redirections and external programs are rejected with one line each 
     t.regex(line, /^ERROR: .*balsa does not support .+\.$/);
 });
 
-test('start says nothing when the node is up, and accepts free words (§4)', async (t) => {
+test('a successful start prints nothing, and accepts extra arguments (§4)', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'start -n node-1 x -- --role "the leader"',
   ]);
@@ -111,7 +116,7 @@ test('start rejects a running node and restarts a dead one (§6.4, §9)', async 
   t.deepEqual(cluster?.calls, ['start node-1', 'start node-1', 'close']);
 });
 
-test('start --no-wait does not wait, and a second one does nothing (§4)', async (t) => {
+test('start --no-wait returns immediately, and a second start reports that the node is already starting (§4)', async (t) => {
   const { stdout, cluster, elapsedMs } = await transcribeLines(
     ['start -n node-1 --no-wait', 'start -n node-1', 'fail_node -n node-1', 'quit'],
     { prepare: (cluster) => Object.assign(cluster, { startMs: 1_000 }) },
@@ -145,7 +150,7 @@ test('a node that dies during startup ends the run with status 0 (§1, §4)', as
   t.is(run.ended, 'node-crashed');
 });
 
-test('a node not up in time has failed, and runs when it is up later (§7.5)', async (t) => {
+test('a node that misses the start timeout counts as failed, and as running once it has started (§7.5)', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines(
     ['start -n node-1', 'fail_node -n node-1', 'wait -t 10', 'fail_node -n node-1', 'quit'],
     {
@@ -184,7 +189,7 @@ test('wait sleeps, and rejects the arguments that Python rejects (§4)', async (
   );
 });
 
-test('fail_node cuts a node off from all others and wants it running (§4)', async (t) => {
+test('fail_node isolates a node from all others, and fails unless the node is running (§4)', async (t) => {
   const { stderr, cluster } = await transcribeLines([
     'fail_node -n node-2',
     ...all,
@@ -227,7 +232,7 @@ test("recover_node removes the node's partition, and delivers messages only on r
   ]);
 });
 
-test("removing a failure's partition manually leaves the node Partitioned permanently (§4)", async (t) => {
+test('after remove_partition removes the partition of fail_node, the node can be neither recovered nor failed again (§4)', async (t) => {
   const { stderr } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -243,7 +248,7 @@ test("removing a failure's partition manually leaves the node Partitioned perman
   );
 });
 
-test('create_partition takes sides as given, or the rest, started or not (§4)', async (t) => {
+test('create_partition uses all other nodes as the default second side, and rejects unknown nodes and duplicate names (§4)', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'create_partition -n a -p node-1',
     'create_partition -n b -p node-1,node-2 -2 node-2',
@@ -275,7 +280,7 @@ test('create_partition takes sides as given, or the rest, started or not (§4)',
   ]);
 });
 
-test('remove_partition drops unless asked to deliver; unknown names (§4)', async (t) => {
+test('remove_partition drops held messages unless -d is given, and reports an unknown name (§4)', async (t) => {
   const { stdout, cluster } = await transcribeLines([
     'create_partition -n a -p node-1',
     'create_partition -n b -p node-1',
@@ -292,7 +297,7 @@ test('remove_partition drops unless asked to deliver; unknown names (§4)', asyn
   t.deepEqual(cluster?.calls.slice(2), ['deliver b', 'drop a', 'close']);
 });
 
-test('show_partitions prints in order of creation, failures only with -f (§4)', async (t) => {
+test('show_partitions lists partitions in order of creation, and those of fail_node only with -f (§4)', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'show_partitions -f',
@@ -322,7 +327,7 @@ test('a partition without a name is called None, and breaks show_partitions (§3
   t.is(stderr, exception('AttributeError', "'NoneType' object has no attribute 'startswith'"));
 });
 
-test('show_queue prints the newest first, whole messages with -v (§4)', async (t) => {
+test('show_queue lists held messages, newest first, and their contents with -v (§4)', async (t) => {
   const { stdout } = await transcribeLines(['start -n node-1', 'show_queue', 'show_queue -v'], {
     prepare: (cluster) => {
       cluster.messages = [
@@ -364,7 +369,7 @@ test('quit ends the run immediately, and no later command is run (§4)', async (
   t.is(exitCode, 0);
 });
 
-test('a failing target is reported like any other failure, and the run goes on', async (t) => {
+test('an error thrown by the cluster is printed as an exception, and the script continues', async (t) => {
   const { stdout, stderr } = await transcribeLines(
     ['create_partition -n a -p node-1', 'show_partitions', 'show_queue'],
     {
@@ -380,7 +385,7 @@ test('a failing target is reported like any other failure, and the run goes on',
   t.is(stderr, exception('RangeError', 'out of rules'));
 });
 
-test('with debug a stack trace precedes the report (§3)', async (t) => {
+test('in debug mode, a stack trace is printed before the exception message (§3)', async (t) => {
   const { stderr } = await transcribeLines(['wait'], { debug: true });
 
   t.regex(stderr, /^\S.*NoneType[^\n]*\n {4}at [\s\S]*\nEXCEPTION of type 'TypeError'/);

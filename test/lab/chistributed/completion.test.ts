@@ -1,3 +1,7 @@
+/**
+ * Tests tab completion at the interactive prompt of `balsa chi`, which reimplements the teaching
+ * tool chistributed.
+ */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
@@ -33,7 +37,7 @@ const cases: readonly (readonly [line: string, candidates: readonly string[]])[]
 ];
 
 for (const [line, candidates] of cases) {
-  test(`'${line}' may become ${candidates.join(', ') || 'nothing'}`, (t) => {
+  test(`'${line}' completes to ${candidates.join(', ') || 'nothing'}`, (t) => {
     const found = completeLine(line, vocabulary);
 
     t.deepEqual(found.candidates, candidates);
@@ -42,14 +46,14 @@ for (const [line, candidates] of cases) {
   });
 }
 
-test('where only the commands of the tool are known, only they are completed', (t) => {
+test('strict mode completes only the commands of the original tool', (t) => {
   const strict = { ...vocabulary, options: { isStrict: true } };
 
   t.deepEqual(completeLine('cr', strict).candidates, ['create_partition']);
   t.deepEqual(completeLine('drop -', strict).candidates, []);
 });
 
-test('load is completed with scripts and folders', async (t) => {
+test('the argument of load, @ and @@ completes to .chi files and directories', async (t) => {
   await using folder = await temporaryFolder();
   await folder.write('one.chi', '\n');
   await folder.write('one.txt', '\n');

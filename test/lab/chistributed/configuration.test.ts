@@ -1,3 +1,8 @@
+/**
+ * Tests how the list of nodes is read from a YAML configuration file and command-line overrides by
+ * `balsa chi`, which reimplements the teaching tool chistributed. Numbers such as §4 cite sections
+ * of a description of the original tool that is kept outside this repository.
+ */
 import { join } from 'node:path';
 import test from 'ava';
 import { readNodes } from '../../../src/lab/chistributed/configuration.js';
@@ -9,14 +14,14 @@ async function nodesOf(content: string, ...overrides: readonly string[]): Promis
   return await readNodes({ file, overrides });
 }
 
-test('nodes is one string of names between white space, in order, each once (§2)', async (t) => {
+test('the nodes option is split at whitespace, keeping the order and dropping duplicates (§2)', async (t) => {
   const content = 'node-executable: node dist/node.js\nnodes: node-2  node-1 node-2\tn:3,x\n';
 
   t.deepEqual(await nodesOf(content), ['node-2', 'node-1', 'n:3,x']);
   t.deepEqual(await nodesOf('nodes: >\n  a\n  b\n'), ['a', 'b']);
 });
 
-test('an override replaces a value; alone it needs no file (§1)', async (t) => {
+test('an override replaces a value from the file, and also works without a file (§1)', async (t) => {
   t.deepEqual(await nodesOf('nodes: a b', 'nodes=c d', 'other=1'), ['c', 'd']);
   t.deepEqual(await nodesOf('other: 1', 'nodes=a', 'nodes=b'), ['b']);
   t.deepEqual(await readNodes({ overrides: ['nodes=a b'] }), ['a', 'b']);
@@ -38,11 +43,11 @@ for (const content of [
   });
 }
 
-test('a name that carries data keeps its commas (§13)', async (t) => {
+test('a node name such as 100:R1,R2, which has data after a colon, is not split at its commas (§13)', async (t) => {
   t.deepEqual(await nodesOf('nodes: 100:R1,R2'), ['100:R1,R2']);
 });
 
-/** What stands in the file, and the text (§1, §2). F is the file. */
+/** The file's content, and the expected error message (§1, §2). F is the file's path. */
 const refused: readonly (readonly [string, string])[] = [
   ['other: 1', 'Configuration file F does not include required option nodes'],
   ['nodes:', 'Option nodes must have a value'],
@@ -57,7 +62,7 @@ const refused: readonly (readonly [string, string])[] = [
 ];
 
 for (const [content, text] of refused) {
-  test(`the configuration ${JSON.stringify(content)} is rejected`, async (t) => {
+  test(`strict mode rejects the configuration ${JSON.stringify(content)}`, async (t) => {
     await using folder = await temporaryFolder();
     const file = await folder.write('bad.conf', content);
 
@@ -68,13 +73,13 @@ for (const [content, text] of refused) {
   });
 }
 
-test('outside strict mode, a missing list of nodes is explained', async (t) => {
+test('outside strict mode, the error for a missing nodes option explains how to list the nodes', async (t) => {
   await t.throwsAsync(nodesOf('other: 1'), {
     message: /does not include required option 'nodes'\. List the nodes as "nodes: a b c"/,
   });
 });
 
-test('an override has exactly one = and two sides (§1)', async (t) => {
+test('an override is rejected unless it has the form name=value (§1)', async (t) => {
   for (const override of ['nodes', 'nodes=', '=a', 'nodes=a=b', '=', '']) {
     await t.throwsAsync(readNodes({ overrides: [override] }), {
       code: 'RAFT_INVALID_OPTION',
@@ -96,7 +101,7 @@ test('an invalid configuration is reported on standard output, with exit status 
   t.is(run.cluster, undefined);
 });
 
-test('with a configuration only its nodes exist, started or not', async (t) => {
+test('with a configuration, the cluster has exactly the configured nodes, and starting another one fails', async (t) => {
   await using folder = await temporaryFolder();
   const script = await folder.write('a.chi', 'start -n b\nstart -n z\n');
 

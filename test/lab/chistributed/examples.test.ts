@@ -1,3 +1,7 @@
+/**
+ * Tests the example scripts in examples/chistributed/ by running them on a fake cluster and
+ * comparing their output with the `.expected` files.
+ */
 import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
@@ -19,7 +23,7 @@ test('every script has an expected output file, and every such file has a script
 });
 
 for (const script of scripts) {
-  test(`${script} prints exactly what is expected of it on a cluster of paper`, async (t) => {
+  test(`${script} prints its expected output on a fake cluster`, async (t) => {
     const expected = await readFile(`${folder}${script.replace('.chi', '.expected')}`, 'utf8');
 
     const run = await transcribe({ script: `${folder}${script}` });

@@ -1,9 +1,13 @@
+/**
+ * Tests how the output of a chistributed script is compared with its `.expected` file, in which
+ * directives such as `%% any order` and `%% either` allow for variation.
+ */
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
 import { soak, test } from '../../support/soak.js';
 
 const text = (...lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
-test('a file without directives is the transcript itself, letter by letter', (t) => {
+test('a file without directives must match the output exactly', (t) => {
   const expectation = new Expectation(text('SET id=1 OK: A = 1', '', '# no comment'));
 
   t.is(expectation.firstMismatch('SET id=1 OK: A = 1\n\n# no comment\n'), undefined);
@@ -19,7 +23,7 @@ test('a file without directives is the transcript itself, letter by letter', (t)
   });
 });
 
-test('a transcript with extra lines does not match, and trailing newlines are ignored', (t) => {
+test('extra or missing lines in the output are a mismatch, but trailing newlines are ignored', (t) => {
   const expectation = new Expectation(text('a'));
 
   t.deepEqual(expectation.firstMismatch('a\nb\n'), { line: 2, expected: [], found: 'b' });
@@ -28,7 +32,7 @@ test('a transcript with extra lines does not match, and trailing newlines are ig
   t.is(new Expectation('a\n\n\n').firstMismatch('a\n'), undefined);
 });
 
-test('an empty file expects nothing', (t) => {
+test('an empty file matches only empty output', (t) => {
   t.is(new Expectation('').firstMismatch(''), undefined);
   t.not(new Expectation('').firstMismatch('a\n'), undefined);
 });
@@ -44,7 +48,7 @@ for (const [transcript, fits] of [
   [text('a', 'b', 'z', 'a'), false],
 ] as const) {
   const shown = transcript.trim().replaceAll('\n', ' ');
-  test(`lines in any order, each as often as written: ${shown} ${fits ? 'fits' : 'does not'}`, (t) => {
+  test(`an "any order" block of the lines a, b, a: the output ${shown} ${fits ? 'matches' : 'does not match'}`, (t) => {
     t.is(anyOrder.firstMismatch(transcript) === undefined, fits);
   });
 }
@@ -70,12 +74,12 @@ for (const [transcript, fits] of [
   [text('start', 'a', 'c', 'd', 'end'), false],
 ] as const) {
   const shown = transcript.trim().replaceAll('\n', ' ');
-  test(`one of several sequences: ${shown} ${fits ? 'fits' : 'does not'}`, (t) => {
+  test(`an "either" block with three alternatives: the output ${shown} ${fits ? 'matches' : 'does not match'}`, (t) => {
     t.is(either.firstMismatch(transcript) === undefined, fits);
   });
 }
 
-test('the departure is that of the sequence which gets furthest', (t) => {
+test('if no alternative matches, the mismatch is reported for the one that matched the most lines', (t) => {
   t.deepEqual(either.firstMismatch(text('start', 'a', 'b', 'x')), {
     line: 4,
     expected: ['end'],
@@ -83,7 +87,7 @@ test('the departure is that of the sequence which gets furthest', (t) => {
   });
 });
 
-test('a sequence may be empty', (t) => {
+test('an alternative in an "either" block may be empty', (t) => {
   const expectation = new Expectation(text('%% either', '%% or', 'a', '%% end', 'z'));
 
   t.is(expectation.firstMismatch(text('z')), undefined);
@@ -111,7 +115,7 @@ for (const [lines, says] of [
     "x.expected:2: A '%% any order' block cannot contain other directives. Close it with '%% end' first.",
   ],
 ] as const) {
-  test(`an expectation is rejected: ${says}`, (t) => {
+  test(`a malformed file is rejected with the message: ${says}`, (t) => {
     t.throws(() => new Expectation(text(...lines), 'x.expected'), {
       code: 'RAFT_INVALID_SCRIPT',
       message: says,
@@ -119,7 +123,7 @@ for (const [lines, says] of [
   });
 }
 
-soak('many alternatives one after the other are read in one go', (t) => {
+soak('500 consecutive "either" blocks are matched without exponential backtracking', (t) => {
   const one = ['%% either', 'a', '%% or', 'a', 'a', '%% end'];
   const expectation = new Expectation(text(...Array.from({ length: 500 }, () => one).flat()));
 

@@ -1,6 +1,7 @@
 /**
- * A cluster of paper: one map, and a rule of who reaches a majority. It answers at once, or after
- * 2 s of virtual time that there is none; it records what it was asked.
+ * Provides a fake cluster for script tests, which consists of one map and a rule for which nodes
+ * can reach a majority. It responds immediately, or fails after 2 s of virtual time if there is no
+ * majority, and it records its calls.
  */
 import { RaftError } from '../../../src/base/errors.js';
 import type {
@@ -16,7 +17,7 @@ import type { VirtualClock } from './virtual-clock.js';
 export class FakeCluster implements ScriptCluster {
   readonly nodes: readonly string[];
   readonly options = { seed: 42 };
-  /** What happened, one entry a call. */
+  /** A description of each call, in order. */
   readonly calls: string[] = [];
   readonly alive: Set<string> = new Set();
   readonly values: Map<string, unknown> = new Map();
@@ -24,12 +25,12 @@ export class FakeCluster implements ScriptCluster {
   messages: QueuedMessage[] = [];
   startMs = 0;
   startError: Error | undefined;
-  /** What is done in the place of a get or set, by key. */
+  /** Functions that override the behavior of a get or set, by key. */
   readonly scripted: Map<string, () => Promise<unknown>> = new Map();
   mostAtOnce = 0;
   #atOnce = 0;
   readonly #clock: VirtualClock;
-  /** Whom `status` finds to lead, once it has looked so often in vain. */
+  /** The leader that `status` reports, after `looksInVain` calls that report none. */
   leaderId: string | undefined;
   looksInVain = 0;
 
@@ -120,7 +121,7 @@ export class FakeCluster implements ScriptCluster {
     }
   }
 
-  /** Whether some node can lead a majority and is reached from here. */
+  /** Whether this node can reach a node that is able to lead a majority. */
   #reachesMajority(nodeId: string): boolean {
     const neighbours = (id: string): string[] =>
       [...this.alive].filter((other) => ![...this.cuts].flat().includes(id + other));

@@ -1,3 +1,8 @@
+/**
+ * Tests how one line of a script is parsed by `balsa chi`, which reimplements the teaching tool
+ * chistributed. Numbers such as §4 cite sections of a description of the original tool that is kept
+ * outside this repository.
+ */
 import test from 'ava';
 import { readLine } from '../../../src/lab/chistributed/line.js';
 
@@ -7,7 +12,7 @@ function read(line: string): string | undefined {
   return found.kind === 'refused' ? 'refused' : `${found.name}|${found.argumentText}`;
 }
 
-test('a line is a command and the text of its arguments (§3.1, §3.5)', (t) => {
+test('a line is split into the command name and the text of its arguments (§3.1, §3.5)', (t) => {
   t.is(read('get -n node-1 -k A'), 'get|-n node-1 -k A');
   t.is(read('  \tget\t -k  "a  b" \r'), 'get|-k  "a  b"');
   t.is(read('quit'), 'quit|');
@@ -72,7 +77,7 @@ test('a quote that is never closed is an ordinary character (§3.6)', (t) => {
   t.is(read(`set -v it's -k "a;b"`), `set|-v it's -k "a;b"`);
 });
 
-test('@, @@ and ! are read as the tool reads them', (t) => {
+test('@, @@ and ! are shorthands for load, _relative_load and shell', (t) => {
   t.is(read('@other.chi'), 'load|other.chi');
   t.is(read('@ other.chi'), 'load|other.chi');
   t.is(read('@@other.chi'), '_relative_load|other.chi');

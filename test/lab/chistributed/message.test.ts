@@ -1,9 +1,14 @@
+/**
+ * Tests the `send_msg` command, which sends a handwritten JSON message to a node, in `balsa chi`,
+ * which reimplements the teaching tool chistributed. Numbers such as §4 cite sections of a
+ * description of the original tool that is kept outside this repository.
+ */
 import test from 'ava';
 import { exception, started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');
 
-test('send_msg hands a message over as it is (§4)', async (t) => {
+test('send_msg delivers a message unchanged, and silently drops one for an unknown node (§4)', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'send_msg {"type": "hi", "destination": "node-2", "source": "node-1", "note": "a # b; c > d"}',
     'send_msg {"type": "hi", "destination": "nobody", "source": "node-1"}',
@@ -36,7 +41,7 @@ test('the response to a get or set sent with send_msg is reported as unexpected 
   );
 });
 
-test('send_msg says what a message lacks (§4)', async (t) => {
+test('send_msg reports invalid JSON, and names a missing field (§4)', async (t) => {
   const { stderr } = await transcribeLines([
     'send_msg nope',
     'send_msg',
@@ -76,7 +81,7 @@ test('a cluster that does not support injected messages reports that in one line
   );
 });
 
-test('a message needs a sender that is another node; its leader or candidate will do', async (t) => {
+test('a message is delivered only if its source, leaderId or candidateId names another node', async (t) => {
   const senders = [{ source: 'node-2' }, { leaderId: 'node-3' }, { candidateId: 'node-2' }];
   const others = [{}, { source: 'node-1' }, { source: 'z' }, { source: 5 }];
   const lines = [...senders, ...others].map((sender) => {
@@ -95,7 +100,7 @@ test('a message needs a sender that is another node; its leader or candidate wil
   ]);
 });
 
-test('a message is JSON in which NaN and Infinity are numbers, as the tool reads it', async (t) => {
+test('send_msg accepts NaN and Infinity as Python does, and rejects other invalid JSON', async (t) => {
   const text = '{"type": "get", "destination": "node-1", "id": 1, "key": [NaN, -Infinity, "NaN"]}';
   const wrong = [
     '{"a": 1,}',

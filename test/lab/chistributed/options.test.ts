@@ -1,3 +1,8 @@
+/**
+ * Tests the parsing of command options in `balsa chi`, which reimplements the teaching tool
+ * chistributed. The parser must behave like the original's Python option parser. Numbers such as §4
+ * cite sections of a description of the original tool that is kept outside this repository.
+ */
 import test from 'ava';
 import { commands } from '../../../src/lab/chistributed/commands/commands.js';
 import {
@@ -19,7 +24,7 @@ const [get, set, start, wait] = ['get', 'set', 'start', 'wait'].map(optionsOf) a
   readonly OptionSpec[],
 ];
 
-/** Texts of section 3: what is written, the value, the stray words. */
+/** The cases from §3: the input, the parsed value, and the leftover words. */
 const written: readonly (readonly [string, string, string[]])[] = [
   ['-v "x y"', 'x y', []],
   ["-v 'x y'", 'x y', []],
@@ -38,7 +43,7 @@ const written: readonly (readonly [string, string, string[]])[] = [
 ];
 
 for (const [text, value, words] of written) {
-  test(`${text} is the value ${JSON.stringify(value)} (§3, table)`, (t) => {
+  test(`${text} is parsed as the value ${JSON.stringify(value)} (§3, table)`, (t) => {
     const options = parseOptions(set, text);
 
     t.is(options.texts.get('value'), value);
@@ -53,7 +58,7 @@ function shown(options: ParsedOptions): string {
   return [...parts, ...options.flags, ...options.words.map((word) => `'${word}'`)].join(' ');
 }
 
-test('options are written -nX, -n X, --long X and --long=X (§3)', (t) => {
+test('an option can be written as -nX, -n X, --long X or --long=X, and a long name can be abbreviated (§3)', (t) => {
   for (const text of ['-nX', '-n X', '--node_id X', '--node_id=X', '--node X', '--n=X']) {
     t.is(shown(parseOptions(get, text)), 'node_id=X', text);
   }
@@ -88,13 +93,13 @@ for (const [command, text, refused] of refusals) {
   });
 }
 
-test('a whole name is never ambiguous', (t) => {
+test('a complete option name is accepted even if it is a prefix of another option', (t) => {
   const options = parseOptions(optionsOf('create_partition'), '--partition a --partition2=b');
 
   t.is(shown(options), 'partition=a partition2=b');
 });
 
-test('numbers are Python floats', (t) => {
+test('numbers are parsed like Python floats', (t) => {
   const times: readonly (readonly [string, number])[] = [
     ['2', 2],
     ['.5', 0.5],
@@ -119,7 +124,7 @@ test('words are split at white space, quotes are kept, and an unclosed quote is 
   t.throws(() => splitWords('-v "open'), { message: 'No closing quotation' });
 });
 
-test('-h and --help are counted, and reading goes on behind them', (t) => {
+test('-h and --help are counted, and parsing continues after them', (t) => {
   t.is(parseOptions(get, '-h --help').helpCount, 2);
   const options = parseOptions(get, '-h --nope');
   t.is(options.helpCount, 1);
@@ -161,7 +166,7 @@ const usages: Readonly<Record<string, readonly string[]>> = {
 
 for (const [name, { options: specs }] of commands) {
   if (specs === undefined) continue;
-  test(`the usage text of ${name} (§3)`, (t) => {
+  test(`the usage text of ${name} lists its options in the original tool's layout (§3)`, (t) => {
     const rows = usages[name] ?? ['no usage text'];
     // The column is as wide as the longest option asks for: 24, but less where all are short.
     const narrow: Record<string, number> = { show_queue: 17, leader: 14, status: 14 };

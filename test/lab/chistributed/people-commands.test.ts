@@ -1,3 +1,7 @@
+/**
+ * Tests the script commands that `balsa chi` adds to those of the teaching tool chistributed:
+ * crash, restart, pause, resume, delay, drop, leader, status and seed.
+ */
 import test from 'ava';
 import { started, transcribeLines } from './transcript.js';
 
@@ -19,7 +23,7 @@ test('a crashed node stays down until it is started, and responds to no request'
   t.deepEqual(cluster?.calls.slice(3), ['crash node-1', 'start node-1', 'close']);
 });
 
-test('a node that is cut off stays so when it crashes and is started again', async (t) => {
+test('an isolated node is still isolated after a crash and a restart', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -43,7 +47,7 @@ test('a node that is cut off stays so when it crashes and is started again', asy
   ]);
 });
 
-test('restart takes a node that runs, and one that was never started', async (t) => {
+test('restart works on a running node, and on one that was never started', async (t) => {
   const { stdout, cluster } = await transcribeLines([
     'start -n node-1',
     'restart -n node-1',
@@ -64,7 +68,7 @@ test('a node that dies during a restart ends the run', async (t) => {
   t.is(ended, 'node-crashed');
 });
 
-test('pause and resume are for nodes that run', async (t) => {
+test('pause and resume apply to a running node, and report a node that is stopped or unknown', async (t) => {
   const { stdout, cluster } = await transcribeLines([
     'pause -n node-1',
     'start -n node-1',
@@ -122,7 +126,7 @@ test('waiting for a leader stops at the timeout of --wait', async (t) => {
   t.true(elapsedMs >= 500 && elapsedMs < 600, `${elapsedMs}`);
 });
 
-test('status has a line for every node', async (t) => {
+test('status prints one line per node', async (t) => {
   const { stdout } = await transcribeLines(['start -n node-2', 'status'], {
     nodes: 'node-1 node-2',
   });
@@ -134,7 +138,7 @@ test('status has a line for every node', async (t) => {
   );
 });
 
-test('the seed can be set until the cluster is there', async (t) => {
+test('the seed must be a 32-bit unsigned integer, and can be set only before the cluster is created', async (t) => {
   const { stdout, stderr } = await transcribeLines([
     'seed -s 7',
     'seed -s 4294967296',

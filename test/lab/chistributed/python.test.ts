@@ -1,3 +1,8 @@
+/**
+ * Tests that values are formatted as Python formats them, which is needed by `balsa chi`, which
+ * reimplements the teaching tool chistributed. Numbers such as §4 cite sections of a description of
+ * the original tool that is kept outside this repository.
+ */
 import test from 'ava';
 import { type JsonValue, pythonLiteral, pythonText } from '../../../src/lab/chistributed/python.js';
 

@@ -1,3 +1,8 @@
+/**
+ * Tests how responses to `get` and `set` are awaited and printed by `balsa chi`, which reimplements
+ * the teaching tool chistributed. Numbers such as §4 cite sections of a description of the original
+ * tool that is kept outside this repository.
+ */
 import { RaftError } from '../../../src/base/errors.js';
 import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';
 import { soak, test } from '../../support/soak.js';
@@ -71,7 +76,7 @@ test('a value is always sent as a string, a missing one as null (§4)', async (t
   );
 });
 
-test('a missing key is an error of the node, printed as None (§3, §4)', async (t) => {
+test('a request without -k gets an error from the node, and its key is printed as None (§3, §4)', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'get -n node-1 --wait',
@@ -100,7 +105,7 @@ test('a response with a wrong key or value causes a warning and completes the re
     {
       prepare: ({ scripted, values }) => {
         values.set('A2', ['v', true]);
-        // Somebody else answers in the place of this node.
+        // These requests stay pending, so that the responses to `send_msg` complete them instead.
         for (const key of ['A', 'C']) scripted.set(key, () => new Promise(() => {}));
         let asked = 0;
         scripted.set('B', () => (asked++ === 0 ? new Promise(() => {}) : Promise.resolve()));
@@ -146,7 +151,7 @@ for (const [code, says] of [
   ['RAFT_STOPPED', undefined],
   ['RAFT_LOG_FULL', 'so it is'],
 ] as const) {
-  test(`${code} is ${says === undefined ? 'no response' : `the response '${says}'`}`, async (t) => {
+  test(`a request that fails with ${code} prints ${says === undefined ? 'no response' : `the response '${says}'`}`, async (t) => {
     const { stdout } = await transcribeLines([...all, 'set -n node-1 -k A -v 1'], {
       prepare: ({ scripted }) => {
         scripted.set('A', () => Promise.reject(new RaftError(code, 'so it is')));
@@ -157,7 +162,7 @@ for (const [code, says] of [
   });
 }
 
-test('responses are coloured only on a terminal (§5)', async (t) => {
+test('responses are colored only on a terminal (§5)', async (t) => {
   const lines = [
     ...all,
     'set -n node-1 -k A -v 1 --wait',
@@ -184,7 +189,7 @@ test('responses are coloured only on a terminal (§5)', async (t) => {
   t.false((elsewhere.stdout + elsewhere.stderr).includes('\u001b'));
 });
 
-test('requests to a node that was never started are lost without a word (§4)', async (t) => {
+test('requests to a node that was never started are silently lost (§4)', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines([
     'start -n node-1',
     'get -n node-2 -k A',
@@ -229,7 +234,7 @@ test('a response that arrives after --wait has given up is still printed', async
   t.is(stdout, 'ERROR: GET id=1 failed (k=A): No such key: A\n');
 });
 
-test('a request to a dead node is lost, and the end goes on without it (§6.1)', async (t) => {
+test('a request to a crashed node is lost, and the end of the script does not wait for it (§6.1)', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines([...all, 'get -n node-1 -k A'], {
     prepare: ({ scripted }) =>
       scripted.set('A', () => Promise.reject(new RaftError('RAFT_NODE_DOWN', 'it died'))),
@@ -271,7 +276,7 @@ test('the end of a script stops waiting for responses after the timeout, and rep
   t.is(exitCode, 0);
 });
 
-soak('a script without waits never has more than a bounded number of requests out', async (t) => {
+soak('a script that never waits has at most outstandingMax requests in flight', async (t) => {
   const count = outstandingMax + 500;
   const lines = Array.from({ length: count }, (_, at) => `get -n node-1 -k K${at % 2}`);
   const { stdout, cluster } = await transcribeLines([...all, ...lines], {
@@ -285,7 +290,7 @@ soak('a script without waits never has more than a bounded number of requests ou
   t.is(cluster?.mostAtOnce, outstandingMax);
 });
 
-test('responses are matched by id and kind, and a second one is unexpected (§5, §6.3)', async (t) => {
+test('responses are matched to requests by id and type, and one of the wrong type is reported as unexpected (§5, §6.3)', async (t) => {
   const { stdout } = await transcribeLines(
     [
       ...all,

@@ -1,3 +1,8 @@
+/**
+ * Tests how script files are loaded, run and interrupted by `balsa chi`, which reimplements the
+ * teaching tool chistributed. Numbers such as §4 cite sections of a description of the original
+ * tool that is kept outside this repository.
+ */
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readScript } from '../../../src/lab/chistributed/script.js';
@@ -16,7 +21,7 @@ test('a script may use LF or CRLF, with or without a final newline', async (t) =
   }
 });
 
-test('CRLF changes nothing in what a script does', async (t) => {
+test('a script prints the same output with CRLF line endings as with LF', async (t) => {
   await using folder = await temporaryFolder();
   const lines = [...started('a', 'b', 'c'), 'set -n a -k K -v V --wait', 'show_queue', 'quit'];
   const unix = await transcribe({ script: await folder.write('unix.chi', lines.join('\n')) });
@@ -34,7 +39,7 @@ const notUtf8 =
   'cannot be read: Line 1 or a later line is not valid UTF-8. The file may be binary or in a ' +
   'code page such as Windows-1252. Save the file as UTF-8.';
 
-/** What is wrong, what stands in the file, what is said about it. */
+/** The problem, the file's content, and the expected message. */
 const unusable: readonly (readonly [string, string | Uint8Array, string])[] = [
   ['empty', '', 'is empty'],
   ['binary', new Uint8Array([0x7f, 0x45, 0x4c, 0x46, 0, 1]), binary],
@@ -68,7 +73,7 @@ test('a script that is missing or a directory ends the run with status 2', async
 });
 
 const unlessRoot = needing(process.getuid?.() !== 0, test);
-unlessRoot('a script without permission to read says so', async (t) => {
+unlessRoot('a script without read permission is reported with EACCES', async (t) => {
   await using folder = await temporaryFolder();
   const script = await folder.write('secret.chi', 'quit');
   await chmod(script, 0);
@@ -78,7 +83,7 @@ unlessRoot('a script without permission to read says so', async (t) => {
   t.is(run.stderr, `ERROR: ${script} cannot be read (EACCES)\n`);
 });
 
-test('without a configuration the nodes are those that are started, in order', async (t) => {
+test("without a configuration, the nodes are taken from the script's start commands, in order", async (t) => {
   await using folder = await temporaryFolder();
   await mkdir(join(folder.path, 'sub'));
   await folder.write('sub/more.chi', 'start -n five\n@@last.chi\nstart -n one\n');
@@ -105,7 +110,7 @@ test('without a configuration the nodes are those that are started, in order', a
   t.deepEqual(await nodesStarted(await readScript(main)), ['two', 'one', 'five', 'a b']);
 });
 
-test('a quit in a loaded script also stops the search for nodes', async (t) => {
+test('start commands that follow a quit in a loaded script do not add nodes', async (t) => {
   await using folder = await temporaryFolder();
   await folder.write('inner.chi', 'start -n one\nquit\n');
   const main = await folder.write('main.chi', '@@inner.chi\nstart -n two\n');
@@ -113,7 +118,7 @@ test('a quit in a loaded script also stops the search for nodes', async (t) => {
   t.deepEqual(await nodesStarted(await readScript(main)), ['one']);
 });
 
-test('a script that starts no node runs, and makes no cluster', async (t) => {
+test('a script that starts no node runs without creating a cluster', async (t) => {
   await using folder = await temporaryFolder();
   const script = await folder.write(
     'none.chi',
@@ -127,7 +132,7 @@ test('a script that starts no node runs, and makes no cluster', async (t) => {
   t.is(run.exitCode, 0);
 });
 
-test('load inserts the lines of a file before the rest (§4)', async (t) => {
+test('load runs the lines of another file before the rest of the script (§4)', async (t) => {
   await using folder = await temporaryFolder();
   await folder.write('inner file.chi', 'inner-1\ninner-2');
   const inner = join(folder.path, 'inner file.chi');
@@ -138,7 +143,7 @@ test('load inserts the lines of a file before the rest (§4)', async (t) => {
   t.is(run.stdout, words.map((word) => `*** Unknown syntax: ${word} \n`).join(''));
 });
 
-test('@@ is relative to the script that runs, load to the working directory (§4)', async (t) => {
+test('@@ resolves a path relative to the current script, and load relative to the working directory (§4)', async (t) => {
   await using folder = await temporaryFolder();
   await mkdir(join(folder.path, 'sub'));
   await folder.write('sub/one.chi', '@@two.chi\nload no-such-file.chi\n');
@@ -152,7 +157,7 @@ test('@@ is relative to the script that runs, load to the working directory (§4
   t.is(run.stderr, `ERROR: ${missing} does not exist or is not a file\n`);
 });
 
-test('load reports what it cannot load, and the run goes on (§4)', async (t) => {
+test('load reports a missing path, an empty file or a directory, and the script continues (§4)', async (t) => {
   await using folder = await temporaryFolder();
   const empty = await folder.write('empty.chi', '');
 
@@ -167,7 +172,7 @@ test('load reports what it cannot load, and the run goes on (§4)', async (t) =>
   );
 });
 
-soak('scripts that load themselves, once or twice a time, come to an end', async (t) => {
+soak('a script that loads itself is stopped with an error about the cycle', async (t) => {
   await using folder = await temporaryFolder();
   for (const content of ['@@self.chi\n', '@@self.chi\n@@self.chi\n']) {
     const script = await folder.write('self.chi', content);
@@ -195,7 +200,7 @@ soak('a script of tens of thousands of lines runs to its end', async (t) => {
   t.is(run.stderr, '');
 });
 
-soak('the event loop turns while a script runs that never waits', async (t) => {
+soak('a script that never waits still yields to the event loop regularly', async (t) => {
   const requests = Array.from({ length: 6_400 }, () => 'get -n node-1 -k A');
   const lines = ['start -n node-1', ...requests];
   let turns = 0;
@@ -223,7 +228,7 @@ async function* typed(...lines: readonly string[]): AsyncGenerator<string> {
   yield* lines;
 }
 
-test('input is read after the script, and the end of input prints an empty line (§3)', async (t) => {
+test('interactive input is read after the script, and the end of input prints an empty line (§3)', async (t) => {
   await using folder = await temporaryFolder();
   const inner = await folder.write('inner.chi', 'inner');
   const run = await transcribeLines(['one'], { input: typed('two', `load ${inner}`, 'three') });
@@ -241,7 +246,7 @@ test('quit in a script leaves the input unread, and quit in the input prints no 
   t.is(second.stdout, '*** Unknown syntax: one \n');
 });
 
-test('with an input a script that cannot be read is reported, and the run goes on', async (t) => {
+test('with interactive input, an unreadable script is reported and the run continues', async (t) => {
   const run = await transcribe({
     script: '/none.chi',
     input: typed('two'),
@@ -255,7 +260,7 @@ test('with an input a script that cannot be read is reported, and the run goes o
 
 test('an interrupt cancels a wait, a --wait, and a blocked read of the input', async (t) => {
   const forever = new Promise<never>(() => {});
-  // The line that holds the run up, whether the next one is run, the input.
+  // Each case has the blocking line, whether the next line is run, and the interactive input.
   const held: readonly (readonly [string, boolean, AsyncIterable<string>?])[] = [
     ['wait -t 1000000', false],
     ['start -n node-2', false],
@@ -304,7 +309,7 @@ test('runScript rejects an out-of-range limit, and a call with nothing to run', 
   await t.throwsAsync(transcribe({}), { code: 'RAFT_INVALID_OPTION' });
 });
 
-test('a cluster that cannot be made rejects the run', async (t) => {
+test('if the cluster cannot be created, runScript() rejects with that error', async (t) => {
   const prepare = (): never => {
     throw new Error('no workers');
   };
@@ -312,7 +317,7 @@ test('a cluster that cannot be made rejects the run', async (t) => {
   await t.throwsAsync(transcribeLines(['quit'], { prepare }), { message: 'no workers' });
 });
 
-test('the clocks of a run leave no timer behind', async (t) => {
+test('a finished run leaves no timer pending', async (t) => {
   const run = await transcribeLines([
     ...started('node-1', 'node-2', 'node-3'),
     'get -n node-1 -k A --wait',

@@ -1,3 +1,7 @@
+/**
+ * Tests running scripts for the teaching tool chistributed on simulated Raft nodes, in virtual
+ * time.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
@@ -43,7 +47,7 @@ const startAll = 'start -n a\nstart -n b\nstart -n c\nwait -t 2\n';
 const again = times(3, scripts.length);
 
 soak(
-  'every example prints in virtual time what is expected of it, the same each time',
+  'every example script prints its expected output, and the same seed gives the same output',
   async (t) => {
     t.true(scripts.length > 10);
     for (const [at, script] of scripts.entries()) {
@@ -60,7 +64,7 @@ soak(
   },
 );
 
-test('a wait of an hour takes no time', async (t) => {
+test('waiting for an hour of virtual time takes only a fraction of that in real time', async (t) => {
   const beganMs = systemClock.nowMs();
 
   const { text, ms } = await run(`${startAll}set -n a -k x -v 1 --wait\nwait -t 3600`);
@@ -81,7 +85,7 @@ test('a request without a majority times out, as it does on threads', async (t) 
   t.regex(text, /GET id=3 OK: x = 2/);
 });
 
-test('people’s commands work on simulated nodes, too', async (t) => {
+test("balsa's additional commands, such as leader, crash and status, work on simulated nodes", async (t) => {
   const { text } = await run(
     `${startAll}leader\ncrash -n a\nstatus\nrestart -n a\npause -n b\nresume -n b\n` +
       'delay -t 0.005\ndrop -r 0.1\nset -n c -k x -v 1 --wait\nseed',
@@ -92,7 +96,7 @@ test('people’s commands work on simulated nodes, too', async (t) => {
   t.regex(text, /SET id=1 OK: x = 1/);
 });
 
-test('what a partition holds back is shown', async (t) => {
+test('show_queue lists the messages that a partition holds back', async (t) => {
   const { text } = await run(
     `${startAll}create_partition -n p -p a\nwait -t 1\nshow_queue\nremove_partition -n p --deliver`,
   );
@@ -101,7 +105,7 @@ test('what a partition holds back is shown', async (t) => {
   t.notRegex(text, /does not support/);
 });
 
-test('other seeds elect others @slow', async (t) => {
+test('different seeds elect different leaders @slow', async (t) => {
   const leaders = new Set<string>();
   for (let seed = 0; seed < 8; seed += 1) leaders.add((await run(`${startAll}leader`, seed)).text);
 
@@ -123,7 +127,7 @@ test('the log reports starts, elections, faults and crashes', async (t) => {
   t.regex(log, new RegExp(`${leader} stepped down`));
 });
 
-test('logs shows the entry that a leader could not commit', async (t) => {
+test('the logs command marks an entry that the leader could not commit', async (t) => {
   const [, leader] = /Leader: (\w)/.exec((await run(`${startAll}leader`)).text);
   const [one, other] = ['a', 'b', 'c'].filter((id) => id !== leader);
 
@@ -141,7 +145,7 @@ logs -n d`);
     t.true(text.includes(line));
 });
 
-test('crash and pause can name the leader', async (t) => {
+test('crash and pause accept "leader" as the node name', async (t) => {
   const { text } = await run(`${startAll}leader
 crash -n leader
 crash -n leader

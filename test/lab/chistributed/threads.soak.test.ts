@@ -1,4 +1,9 @@
-/** Held messages and messages by hand on real nodes: what is held is what the links hold. */
+/**
+ * Tests the cluster features that chistributed scripts rely on, using real nodes on threads:
+ * partitions that hold messages back, injected messages, and starting nodes one by one. Numbers
+ * such as §4 cite sections of a description of the original tool that is kept outside this
+ * repository.
+ */
 import test from 'ava';
 import { systemClock } from '../../../src/base/time/clock.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
@@ -10,7 +15,7 @@ import { until } from '../../support/until.js';
 
 const nodes = ['a', 'b', 'c'];
 
-/** A cluster as a script gets it, none of whose nodes runs. */
+/** Creates a cluster as a script would, with none of its nodes running. */
 async function open(names: readonly string[] = nodes): Promise<Cluster> {
   const silent = { write: () => {} };
   const output = {
@@ -39,7 +44,7 @@ function heldBetween(cluster: Cluster, ...ends: readonly string[]): QueuedMessag
   });
 }
 
-test('a message that two partitions separate goes with the one that is removed (§6.2)', async (t) => {
+test('a message held by two partitions is dropped as soon as one of them is removed (§6.2)', async (t) => {
   await using cluster = await running();
   // Followers do not talk to each other, so a and b exchange messages only if one of them leads.
   await cluster.transferLeadership('b');
@@ -52,16 +57,16 @@ test('a message that two partitions separate goes with the one that is removed (
 
   first.release({ deliver: false });
 
-  // Not a turn of the event loop has gone by: these would be the ones from before.
+  // The event loop has not run since the release, so any held message would be an old one.
   t.deepEqual(heldBetween(cluster, 'a', 'b'), []);
   t.deepEqual(heldBetween(cluster, 'a', 'c'), []);
-  // The other partition is still in force, for what comes.
+  // The other partition still holds back new messages.
   await until(() => isHeld('a', 'b'));
   other.release({ deliver: true });
   t.deepEqual(cluster.held(), []);
 });
 
-test('what is held stays in the order in which it was sent, and reads as it was said', async (t) => {
+test('held messages are listed in the order in which they were sent, with readable contents', async (t) => {
   await using cluster = await running();
   const leader = await cluster.waitForLeader();
   const [follower = '', ...others] = nodes.filter((node) => node !== leader);
@@ -91,7 +96,7 @@ test('what is held stays in the order in which it was sent, and reads as it was 
   t.is(await cluster.get('A', { node: follower }), 'missed');
 });
 
-test('a vote that is asked for by hand moves the term; what the leader says moves the follower', async (t) => {
+test('an injected requestVote with a higher term causes an election, after which the cluster still works', async (t) => {
   await using cluster = await running();
   const source = await cluster.waitForLeader();
   const [destination = ''] = nodes.filter((node) => node !== source);
@@ -99,13 +104,13 @@ test('a vote that is asked for by hand moves the term; what the leader says move
 
   t.true(cluster.inject({ type: 'requestVote', source, destination, fields }));
 
-  // A new term means a new leader: everybody follows into it.
+  // The higher term forces an election, and all nodes adopt it.
   await cluster.waitForLeader({ afterTerm: 499 });
   await cluster.set('A', '1', { node: destination });
   t.is(await cluster.get('A', { node: source }), '1');
 });
 
-test('no message reaches a node that is down, nor wakes it', async (t) => {
+test('inject() returns false for a node that is down, and the node stays down', async (t) => {
   await using cluster = await running();
   await cluster.crash(['c'], { restart: false });
 
@@ -115,7 +120,7 @@ test('no message reaches a node that is down, nor wakes it', async (t) => {
   t.is(cluster.status().nodes.find(({ id }) => id === 'c')?.state, 'down');
 });
 
-test('nodes are down until they are started, and a request then finds them (§4)', async (t) => {
+test('nodes stay down until they are started, so a request fails while only one of three is running (§4)', async (t) => {
   await using cluster = await open();
   await cluster.restart(['a']);
 
@@ -130,7 +135,7 @@ test('nodes are down until they are started, and a request then finds them (§4)
   t.regex(String((error as { code?: string }).code), /^RAFT_(?:NO_QUORUM|NO_LEADER|TIMEOUT)$/);
 });
 
-test('a node may be called as a client would be', async (t) => {
+test('nodes can have names such as c2 that look like client ids', async (t) => {
   await using cluster = await running(['c2', 'c3', 'c4', 'c5']);
 
   await cluster.set('A', '1', { node: 'c5' });

@@ -1,4 +1,4 @@
-/** Runs lines on a fake cluster and keeps everything that was printed. */
+/** Provides functions that run a chistributed script on a fake cluster and capture its output. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,9 +14,9 @@ import { VirtualClock } from './virtual-clock.js';
 export interface Transcript extends RunScriptResult {
   readonly stdout: string;
   readonly stderr: string;
-  /** What was printed up to now, the end of the run included. */
+  /** The output so far, including anything printed after the run finished. */
   readonly printed: { readonly stdout: string; readonly stderr: string };
-  /** What the cluster was asked for; absent where there are no nodes. */
+  /** The fake cluster, which records its calls, or `undefined` if there are no nodes. */
   readonly cluster: FakeCluster | undefined;
   readonly clock: VirtualClock;
   /** The virtual time that the run took, and the timers that it left. */
@@ -25,7 +25,7 @@ export interface Transcript extends RunScriptResult {
 }
 
 export interface TranscriptOptions extends Omit<RunScriptOptions, 'runtime'> {
-  /** Default: one that jumps to the next timer. */
+  /** Defaults to a virtual clock that jumps to the next timer. */
   readonly clock?: Clock;
   /** Changes the cluster before the first line. */
   readonly prepare?: (cluster: FakeCluster, clock: VirtualClock) => void;
@@ -79,7 +79,7 @@ export async function transcribeLines(
 /** The second line of every exception that is reported. */
 const advice = "To enable full traceback, run the following command:  'set debug true'";
 
-/** How standard error tells of a line that failed. */
+/** Returns the text that a failed command prints to standard error. */
 export function exception(type: string, text: string): string {
   return `EXCEPTION of type '${type}' occurred with message: '${text}'\n${advice}\n`;
 }

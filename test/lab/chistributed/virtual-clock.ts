@@ -1,4 +1,4 @@
-/** A clock for tests: when nothing is left to do at once, it jumps to the next timer. */
+/** Provides a virtual clock that jumps to the next timer whenever no other work is pending. */
 import type { Clock, Timer } from '../../../src/base/time/clock.js';
 
 interface Entry {
@@ -34,7 +34,7 @@ export class VirtualClock implements Clock {
     });
   }
 
-  /** One timer a turn of the event loop: whatever a timer sets off goes before the next one. */
+  /** Fires one timer per event-loop iteration, so that its effects finish before the next one. */
   #pump(): void {
     if (this.#isPumping || this.#entries.size === 0) return;
     this.#isPumping = true;

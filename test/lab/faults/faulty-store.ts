@@ -1,4 +1,7 @@
-/** A store in the memory of one thread that is right, or wrong in one way. */
+/**
+ * Provides an in-memory store that is either correct or has one chosen defect, for testing that the
+ * workloads and the checker detect that defect.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type {
@@ -55,9 +58,9 @@ export type Defect = (typeof defects)[number];
 export interface FaultyStoreOptions {
   readonly clock: HurriedClock;
   readonly prng: Prng;
-  /** Shows now and then. Default: none. */
+  /** The defect, which occurs intermittently. By default there is none. */
   readonly defect?: Defect | undefined;
-  /** How often a write ends as unknown, done or not. */
+  /** The fraction of writes that fail with the outcome `unknown`, whether applied or not. */
   readonly unknownRate?: number;
 }
 
@@ -75,11 +78,11 @@ class FaultyStore {
   readonly #formers = new Map<string, Json>();
   /** The token of each lock that is held. */
   readonly #held = new Map<string, number>();
-  /** When each TTL ends, by its lease. */
+  /** The expiry time of each TTL, by lease. */
   readonly #ends = new Map<string, number>();
-  /** The first answer to each named write, and what the write was. */
+  /** The first response to each named write, and the content of that write. */
   readonly #answers = new Map<string, { write: string; result: unknown }>();
-  /** Woken after each change. */
+  /** The waiters to wake after each change. */
   #watchers: (() => void)[] = [];
   #names = 0;
 
@@ -207,7 +210,7 @@ class FaultyStore {
     return write as unknown as Atomic;
   }
 
-  /** The code works on a copy of the store, and commits if no key has changed meanwhile. */
+  /** Runs the callback on a copy of the store, and commits if no key has changed meanwhile. */
   async transaction<T>(run: (tx: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
     for (;;) {
       const all = this.#entries.list({});
@@ -327,12 +330,12 @@ class FaultyStore {
     return { ...this.#write(steps), deleted, existed: deleted > 0 };
   }
 
-  /** `leavesKey`: the next call under its idempotency key is no repeat. */
+  /** With `leavesKey`, the next call with the same idempotency key is not treated as a retry. */
   #refusal(leavesKey = false): WriteResult {
     return { ...this.#write([]), succeeded: false, leavesKey };
   }
 
-  /** A TTL is a lease that ends by itself. */
+  /** Implements a TTL as a lease that expires automatically. */
   #leased(step: SeenStep): SeenStep {
     if (step.op !== 'set') return step;
     if (step.keepTtl && this.#shows('TTL not kept', 1)) return { ...step, keepTtl: false };
@@ -341,7 +344,7 @@ class FaultyStore {
     const leaseId = `ttl ${this.#names}`;
     const lastsMs = this.#shows('early end of a key') ? 0 : step.ttlMs + 10;
     this.#ends.set(leaseId, this.#clock.nowMs() + lastsMs);
-    // A later end would move the clock after the run.
+    // A later expiry would advance the clock after the run has finished.
     if (lastsMs < 1_000) void this.#clock.after(lastsMs).then(() => this.#revoke(leaseId));
     return { ...step, leaseId };
   }
@@ -412,7 +415,7 @@ class FaultyStore {
     if (isKnown) once.onRepeat?.();
     const result = isKnown ? (first.result as T) : effect();
     if (name && !isKnown && !Object(result).leavesKey) this.#answers.set(name, { write, result });
-    // An increment does not answer with its revision.
+    // An increment does not return its revision.
     const { succeeded = true, revision = isKnown ? undefined : this.#entries.revision } =
       Object(result);
     await this.#clock.after(this.#prng.next() * 5);
@@ -423,7 +426,7 @@ class FaultyStore {
     throw this.#inDoubt(name, succeeded ? { done: true, revision } : undefined);
   }
 
-  /** Some errors can find out what happened, some only at a later try, and some never. */
+  /** `settle()` finds the outcome on the first call, on a later call, or never. */
   #inDoubt(name: string | undefined, done: Settled | undefined): RaftError {
     const isForgotten = this.#prng.chance(0.3) || (name !== undefined && done === undefined);
     return failed('unknown', async () => {

@@ -1,4 +1,4 @@
-/** A clock that jumps to its next timer as soon as nothing else is to be done. */
+/** Provides a virtual clock that jumps to its next timer as soon as no other work is pending. */
 import type { Clock, Timer } from '../../../src/base/time/clock.js';
 
 interface Due {
@@ -26,7 +26,7 @@ export class HurriedClock implements Clock {
     };
   }
 
-  /** Resolves after so many ms. */
+  /** Resolves after the given number of virtual milliseconds. */
   after(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       this.setTimer(delayMs, resolve);

@@ -1,3 +1,7 @@
+/**
+ * Tests the nemesis (Jepsen's term for a fault injector), which applies a timed plan of faults to a
+ * cluster, and tests how such plans are generated from a seed.
+ */
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -18,7 +22,7 @@ import { cutLinks } from '../../../src/network/partition.js';
 import { resolve } from '../../../src/network/selector.js';
 import { HurriedClock } from './hurried-clock.js';
 
-/** Three nodes without a leader. Notes what is done to them, with the time since the start. */
+/** A fake cluster of three nodes without a leader, which logs each fault with its time. */
 function notingTarget(clock: HurriedClock): { target: FaultTarget; notes: string[] } {
   const notes: string[] = [];
   const down = new Set<string>();
@@ -108,7 +112,7 @@ test('faults begin and end according to the plan, and the active ones are report
   );
 });
 
-test('an abort takes back what is in force, and nothing else begins', async (t) => {
+test('an abort heals the active faults and starts no new ones', async (t) => {
   const clock = new HurriedClock();
   const { target, notes } = notingTarget(clock);
   const abort = new AbortController();
@@ -125,7 +129,7 @@ test('an abort takes back what is in force, and nothing else begins', async (t) 
   t.deepEqual(notes, ['10 crash n2,n3', '50 restart n2,n3']);
 });
 
-test('a fault for a leader that is not there is missed; any other failure is one', async (t) => {
+test('a fault aimed at the leader counts as missed if there is no leader, while an unsupported fault fails the run', async (t) => {
   const clock = new HurriedClock();
   const { target } = notingTarget(clock);
   const run = (fault: FaultSpec): Nemesis =>
@@ -142,7 +146,7 @@ test('a fault for a leader that is not there is missed; any other failure is one
   });
 });
 
-test('a fault that reaches only some of its nodes is taken back from those', async (t) => {
+test('a fault that times out while it is being applied counts as missed, and is undone on all its nodes', async (t) => {
   const clock = new HurriedClock();
   const { target, notes } = notingTarget(clock);
   target.pause = () => Promise.reject(new RaftError('RAFT_TIMEOUT', 'n2 does not answer'));
@@ -168,7 +172,7 @@ test('the end of a crash fault does not affect a node that is already running ag
   t.deepEqual(notes, ['0 crash n2,n3', '10 crash ', '20 restart n2,n3', '30 restart ']);
 });
 
-test('a seed determines a plan, whose faults end in time and are of the requested kinds', (t) => {
+test('the same seed gives the same plan, whose faults are of the requested kinds and end within the duration', (t) => {
   const durationMs = 20_000;
   const seen = new Set<string>();
   for (let seed = 0; seed < 50; seed++) {
@@ -201,7 +205,7 @@ test('a seed determines a plan, whose faults end in time and are of the requeste
   }
 });
 
-test('whom a plan means is there, however few the nodes: one or two have no minority', (t) => {
+test('generated faults target only nodes that exist, for clusters of 1 to 9 nodes', (t) => {
   for (const size of [1, 2, 3, 4, 9]) {
     const nodes = Array.from({ length: size }, (_, at) => `n${at + 1}`);
     const context = { nodes, leaderId: 'n1', prng: new Prng(1) };
@@ -214,7 +218,7 @@ test('whom a plan means is there, however few the nodes: one or two have no mino
   }
 });
 
-test('a plan with disks that lie never makes the cluster smaller than it began', (t) => {
+test('a plan that includes disk-flip faults never shrinks the cluster below its initial size', (t) => {
   const shrinking = (names: Parameters<typeof drawPlan>[0]['names']): number =>
     drawPlan({ seed: 1, names, durationMs: 200_000, size: 3 }).filter(({ fault }) => {
       if (fault.kind !== 'change') return false;
@@ -225,7 +229,7 @@ test('a plan with disks that lie never makes the cluster smaller than it began',
   t.is(shrinking([...memberNames, 'disk-flip']), 0);
 });
 
-test('nemeses are named on the command line', (t) => {
+test('--nemesis accepts fault names, groups, all and none, and rejects an unknown name', (t) => {
   t.is(parseNemesis('--nemesis', 'all'), nemesisNames);
   t.deepEqual(parseNemesis('--nemesis', 'none'), []);
   t.deepEqual(parseNemesis('--nemesis', 'pause, crash'), ['pause', 'crash']);

@@ -1,4 +1,8 @@
-/** The workload `outcomes` on both engines. Real clients need threads, or an etcd. */
+/**
+ * Tests that failed writes report the correct outcome, on an embedded cluster and on etcd. The
+ * `outcomes` workload makes calls fail and asks `error.settle()` what happened, and the
+ * linearizability checker then verifies those results.
+ */
 import type { ExecutionContext } from 'ava';
 import type { Store } from '../../../src/api/store.js';
 import { systemClock } from '../../../src/base/time/clock.js';
@@ -15,10 +19,10 @@ import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.js';
 import { trials } from '../../support/seeds.js';
 import { sized } from '../../support/soak.js';
 
-/** A run goes on until it has so many claims of `settle()`. */
+/** A run continues until it has recorded this many results of `settle()`. */
 const claimsMin = trials(12, 1_000);
 
-/** Four processes share each of the stores, which are empty. */
+/** Runs the workload with four logical clients per store. The stores must be empty. */
 async function check(t: ExecutionContext, stores: readonly Store[]): Promise<void> {
   const events: HistoryEvent[] = [];
   let claims = 0;
@@ -47,7 +51,7 @@ async function check(t: ExecutionContext, stores: readonly Store[]): Promise<voi
 }
 
 sized(
-  'a cluster reports true outcomes for calls that throw, time out or are aborted @slow',
+  'an embedded cluster reports correct outcomes for calls that throw, time out or are aborted @slow',
   async (t) => {
     await using cluster = await createCluster(needsOf('outcomes').cluster);
     await using one = await openClient(await cluster.port());
@@ -61,10 +65,13 @@ sized(
 
 const etcd = etcdOfFile();
 
-soakWithEtcd('a store in etcd does the same, with and without exactlyOnce', async (t) => {
-  const url = urlOf(await etcd());
-  await using exact = await openEtcdStore(url, { exactlyOnce: true });
-  await using plain = await openEtcdStore(url);
+soakWithEtcd(
+  'a store on etcd reports correct outcomes, with and without exactlyOnce',
+  async (t) => {
+    const url = urlOf(await etcd());
+    await using exact = await openEtcdStore(url, { exactlyOnce: true });
+    await using plain = await openEtcdStore(url);
 
-  await check(t, [exact, plain]);
-});
+    await check(t, [exact, plain]);
+  },
+);

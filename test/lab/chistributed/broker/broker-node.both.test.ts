@@ -1,3 +1,8 @@
+/**
+ * Tests balsa's node for chistributed, a teaching tool whose broker relays JSON messages between
+ * nodes. The broker is simulated, in virtual time. Numbers such as §4 cite sections of a
+ * description of the original tool that is kept outside this repository.
+ */
 import type { RecordFields } from '../../../../src/replica/records/message-record.js';
 import { sized, soak, test, times } from '../../../support/soak.js';
 import { PaperBroker } from './paper-broker.js';
@@ -5,7 +10,7 @@ import { PaperBroker } from './paper-broker.js';
 const five = ['node-1', 'node-2', 'node-3', 'node-4', 'node-5'];
 const three = five.slice(0, 3);
 
-/** What a virtual client waits for an answer at most, in ms. */
+/** The longest time that a client may have to wait for a response, in milliseconds. */
 const timeoutMs = 2_500;
 const noQuorum = /^request timed out: no quorum or no leader$/;
 
@@ -13,7 +18,7 @@ function errorOf({ message }: { readonly message: RecordFields }): string {
   return String(message['error'] ?? `no error but ${JSON.stringify(message)}`);
 }
 
-test('a node sends nothing before its helloResponse is acknowledged, whatever comes (7.5)', async (t) => {
+test('a node sends nothing but helloResponse until the broker acknowledges it (§7.5)', async (t) => {
   using broker = new PaperBroker(three, { acknowledges: false });
   broker.start('node-1');
 
@@ -40,7 +45,7 @@ test('a node sends nothing before its helloResponse is acknowledged, whatever co
 });
 
 soak(
-  'a node that gets no hello sends helloResponse every second until acknowledged (6.4)',
+  'a node that gets no hello sends helloResponse every second until it is acknowledged (§6.4)',
   async (t) => {
     using broker = new PaperBroker(three, { acknowledges: false });
     broker.start('node-1');
@@ -77,7 +82,7 @@ test('a node responds to hello at any time, even while it is running', async (t)
   );
 });
 
-test('every node responds to get and set itself, once, with the id and fields of 7.4 @slow', async (t) => {
+test("every node responds to get and set exactly once, with the request's id, key and value (§7.4) @slow", async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
 
@@ -105,7 +110,7 @@ test('every node responds to get and set itself, once, with the id and fields of
   t.is(broker.answers.length, 13);
 });
 
-soak('values keep their JSON type, and a long one comes in pieces', async (t) => {
+soak('values keep their JSON type, and a 500 kB string is stored intact', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
 
@@ -117,7 +122,7 @@ soak('values keep their JSON type, and a long one comes in pieces', async (t) =>
   }
 });
 
-test('a request that cannot be served gets a response with the reason', async (t) => {
+test('a set with an invalid key or an oversized value gets an error response with the reason', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
   const ask = async (key: RecordFields[string], value: RecordFields[string]): Promise<string> =>
@@ -134,7 +139,7 @@ test('a request that cannot be served gets a response with the reason', async (t
 });
 
 soak(
-  'a request with a non-integer id gets no response, which would freeze the tool (8)',
+  'a request with a non-integer id is ignored, because a response would freeze the original tool (§8)',
   async (t) => {
     using broker = new PaperBroker(three);
     await broker.startAll();
@@ -150,7 +155,7 @@ soak(
   },
 );
 
-soak('a request that comes during an election is served after it', async (t) => {
+soak('a request that arrives during an election is served once there is a leader', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const others = three.filter((name) => name !== leader);
@@ -199,65 +204,74 @@ for (const role of ['leader', 'follower']) {
   );
 }
 
-soak('a set that the lost leader may have stored is reported as in doubt', async (t) => {
-  using broker = new PaperBroker(three);
-  const leader = await broker.startAll();
-  await broker.answer(broker.set(leader, 'a', '0'));
-  broker.cut('fail', [leader]);
+soak(
+  'a set sent to an isolated leader fails with an error that says its outcome is unknown',
+  async (t) => {
+    using broker = new PaperBroker(three);
+    const leader = await broker.startAll();
+    await broker.answer(broker.set(leader, 'a', '0'));
+    broker.cut('fail', [leader]);
 
-  const answer = await broker.answer(broker.set(leader, 'a', '1'));
+    const answer = await broker.answer(broker.set(leader, 'a', '1'));
 
-  t.regex(errorOf(answer), /may have been done or not/);
-  t.true(answer.atMs <= timeoutMs + 2_000);
-});
+    t.regex(errorOf(answer), /may have been done or not/);
+    t.true(answer.atMs <= timeoutMs + 2_000);
+  },
+);
 
-soak('what a partition held back changes nothing when it is delivered late', async (t) => {
-  using broker = new PaperBroker(five);
-  const leader = await broker.startAll();
-  await broker.answer(broker.set(leader, 'a', 'of everybody'));
-  const lines = broker.lines.length;
-  broker.cut('minority', [leader]);
-  const doomed = broker.set(leader, 'a', 'of the old leader');
-  await broker.answer(doomed);
-  const successor = await broker.untilLeader(lines);
-  t.not(successor, leader);
-  const set = broker.set(successor, 'a', 'of the new leader');
-  t.is((await broker.answer(set)).message['value'], 'of the new leader');
-  await broker.advance(3_000);
-  t.true(broker.held.held.length > 0);
+soak(
+  "the old leader's messages, delivered after a partition heals, do not overwrite a newer value",
+  async (t) => {
+    using broker = new PaperBroker(five);
+    const leader = await broker.startAll();
+    await broker.answer(broker.set(leader, 'a', 'of everybody'));
+    const lines = broker.lines.length;
+    broker.cut('minority', [leader]);
+    const doomed = broker.set(leader, 'a', 'of the old leader');
+    await broker.answer(doomed);
+    const successor = await broker.untilLeader(lines);
+    t.not(successor, leader);
+    const set = broker.set(successor, 'a', 'of the new leader');
+    t.is((await broker.answer(set)).message['value'], 'of the new leader');
+    await broker.advance(3_000);
+    t.true(broker.held.held.length > 0);
 
-  broker.held.heal('minority', { deliver: true });
-  await broker.advance(2_000);
+    broker.held.heal('minority', { deliver: true });
+    await broker.advance(2_000);
 
-  for (const name of five) {
-    const get = await broker.answer(broker.get(name, 'a'));
-    t.is(get.message['value'], 'of the new leader', name);
-  }
-});
+    for (const name of five) {
+      const get = await broker.answer(broker.get(name, 'a'));
+      t.is(get.message['value'], 'of the new leader', name);
+    }
+  },
+);
 
-soak("a node ignores the leader's responses to another of its incarnations", async (t) => {
-  using broker = new PaperBroker(three);
-  const leader = await broker.startAll();
-  const node = three.find((name) => name !== leader) ?? '';
-  await broker.answer(broker.set(node, 'a', 'of the first incarnation'));
-  const late = broker.sent.filter(({ message }) => message['type'] === 'redirectSetResponse');
-  broker.start(node);
-  await broker.advance(3_000);
-  broker.cut('silence', [node]);
+soak(
+  'a restarted node ignores responses that the leader sent to it before the restart',
+  async (t) => {
+    using broker = new PaperBroker(three);
+    const leader = await broker.startAll();
+    const node = three.find((name) => name !== leader) ?? '';
+    await broker.answer(broker.set(node, 'a', 'of the first incarnation'));
+    const late = broker.sent.filter(({ message }) => message['type'] === 'redirectSetResponse');
+    broker.start(node);
+    await broker.advance(3_000);
+    broker.cut('silence', [node]);
 
-  // Each incarnation counts its requests from 1, so these have the numbers of the answers that it
-  // awaits.
-  const second = broker.set(node, 'b', 'of the second incarnation');
-  for (let time = 0; time < 10; time += 1) {
-    for (const { message } of late) broker.publish(node, message);
-    await broker.advance(50);
-  }
+    // A restarted node numbers its requests from 1 again, so the old responses have the same numbers
+    // as those that it is waiting for.
+    const second = broker.set(node, 'b', 'of the second incarnation');
+    for (let time = 0; time < 10; time += 1) {
+      for (const { message } of late) broker.publish(node, message);
+      await broker.advance(50);
+    }
 
-  t.is(late.length, 2);
-  t.true('error' in (await broker.answer(second)).message);
-});
+    t.is(late.length, 2);
+    t.true('error' in (await broker.answer(second)).message);
+  },
+);
 
-soak('a message that no node would send is passed over', async (t) => {
+soak('unknown and malformed messages are ignored, and the cluster keeps its leader', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const strange: RecordFields[] = [
@@ -314,7 +328,7 @@ for (const seed of ['1', '2', '3', '4', '5', '6', '7', '8'].slice(0, times(1, 8)
   );
 }
 
-/** Small integers that look random and repeat. */
+/** A seeded generator of small pseudorandom integers. */
 function lehmer(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {

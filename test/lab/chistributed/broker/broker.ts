@@ -1,6 +1,7 @@
 /**
- * A broker as chistributed's: a PUB and a ROUTER socket, nodes as processes, a virtual client, and
- * partitions. What would freeze the real one or be lost in it is noted as a fault of the node.
+ * Provides a test double for chistributed's broker, with a PUB and a ROUTER socket, nodes as child
+ * processes, a client, and partitions. Any message that would freeze the real broker or be lost by
+ * it is recorded in `faults`.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -11,13 +12,13 @@ import { type Custom, HeldMessages } from './held-messages.js';
 
 type Message = Readonly<Record<string, unknown>>;
 
-/** An answer, and how long it took. */
+/** A response, and how long it took. */
 export interface Answer {
   readonly message: Message;
   readonly afterMs: number;
 }
 
-/** A node that ended. */
+/** The result of a node process that has exited. */
 export interface Ended {
   readonly exitCode: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -26,7 +27,7 @@ export interface Ended {
 }
 
 export interface StartOptions {
-  /** Go before and after the arguments of the broker. */
+  /** Extra arguments, placed before and after those that the broker passes. */
   readonly before?: readonly string[];
   readonly after?: readonly string[];
   readonly debug?: boolean;
@@ -52,7 +53,7 @@ const helloAgainMs = 250;
 
 export class Broker implements AsyncDisposable {
   readonly names: readonly string[];
-  /** What the real broker would not have survived or understood. */
+  /** Behavior of the nodes that the real broker would not have tolerated or understood. */
   readonly faults: string[] = [];
   /** Messages between nodes, in the order of their arrival. */
   readonly customs: Custom[] = [];
@@ -93,7 +94,7 @@ export class Broker implements AsyncDisposable {
     return this.#held.held;
   }
 
-  /** Starts a node; resolves when it has said hello. */
+  /** Starts a node, and resolves when it has sent its helloResponse. */
   async start(name: string, options: StartOptions = {}): Promise<void> {
     this.spawn(name, options);
     await this.heard(name);
@@ -131,8 +132,8 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Asks a node. With `mixedWith` the frames of the request come after the first ones of a message
-   * to that other node: the tool publishes from two threads at once, without a lock.
+   * Sends a request to a node. With `mixedWith`, its frames follow the first frames of a message to
+   * that other node, because the real broker publishes from two threads without a lock.
    */
   get(name: string, key: unknown, mixedWith?: string): Promise<Answer> {
     const message = { type: 'get', id: this.#nextId++, key };
@@ -157,7 +158,7 @@ export class Broker implements AsyncDisposable {
     this.#held.heal(name, deliver);
   }
 
-  /** Stops to be there, as a broker that was killed: nodes are not told. */
+  /** Disappears without notifying the nodes, like a broker that was killed. */
   vanish(): void {
     this.#isClosed = true;
     for (const timer of this.#timers) clearTimeout(timer);
@@ -195,7 +196,7 @@ export class Broker implements AsyncDisposable {
     });
   }
 
-  /** A node that died of something leaves nobody waiting for it. */
+  /** Stops waiting for a node whose process has died. */
   #onEnd(name: string, exitCode: number | null, stderr: string): void {
     if (exitCode === 0 || exitCode === null || this.#isClosed) return;
     this.faults.push(`${name} ended with ${exitCode}`);
@@ -278,7 +279,7 @@ export interface Node {
   readonly ended: Promise<Ended>;
 }
 
-/** Runs the executable with these words, to its end. */
+/** Runs `balsa-node` with these arguments until it exits. */
 export async function runNode(words: readonly string[]): Promise<Ended> {
   using scratch = new ScratchDirectory();
   const env = { ...process.env, TMPDIR: scratch.path };

@@ -1,10 +1,10 @@
 /**
- * What the broker of chistributed does with messages between nodes: one list, first in first out,
- * and named partitions that hold messages back until they are removed, each without regard to the
- * others.
+ * Imitates how chistributed's broker relays messages between nodes. It has one FIFO queue, and
+ * named partitions that each hold back messages until they are removed, independently of each
+ * other.
  */
 
-/** A message as the broker sees it: the source is whose connection it came by. */
+/** A message as the broker sees it. The source is the node on whose connection it arrived. */
 export interface Custom {
   readonly source: string;
   readonly destination: string;
@@ -25,12 +25,12 @@ export class HeldMessages {
     this.#publish = publish;
   }
 
-  /** Held back at the moment, oldest first. */
+  /** The messages that are currently held back, oldest first. */
   get held(): readonly Custom[] {
     return this.#held;
   }
 
-  /** Takes a message, and looks at all that are held. */
+  /** Queues a message, and then reexamines all held messages. */
   push(custom: Custom): void {
     this.#held.push(custom);
     this.#release((one) => ![...this.#partitions.values()].some((sides) => parts(sides, one)));

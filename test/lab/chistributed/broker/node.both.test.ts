@@ -1,15 +1,18 @@
-/** The executable as the broker of chistributed sees it: processes, sockets, time. */
+/**
+ * Tests the `balsa-node` executable, which runs one Raft node for the teaching tool chistributed.
+ * The nodes are real processes, connected over ZeroMQ to a test double of the tool's broker.
+ */
 import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.js';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
 import { refusingAddress } from '../../../support/refusing-address.js';
 import { soak, test } from '../../../support/soak.js';
 import { type Answer, Broker, runNode } from './broker.js';
 
-// Each name is the beginning of the next: subscriptions match by prefix.
+// Each name is a prefix of the next, because ZeroMQ subscriptions match by prefix.
 const names = ['node-1', 'node-10', 'node-100'];
 const errors = /^(request timed out: no quorum or no leader|the leader was lost before)/;
 
-/** Asks until there was a majority to answer: on a busy machine an election may take longer. */
+/** Retries until a majority responds, because elections can be slow on a busy machine. */
 async function served(ask: () => Promise<Answer>): Promise<Answer['message']> {
   for (let tries = 1; ; tries += 1) {
     const { message } = await ask();
@@ -17,47 +20,56 @@ async function served(ask: () => Promise<Answer>): Promise<Answer['message']> {
   }
 }
 
-test.serial('the optional package zeromq is installed, or nothing below was tested', async (t) => {
-  await t.notThrowsAsync(loadZeromq());
-});
-
-test.serial('without the package the error says what to install', async (t) => {
-  const cause = new Error("Cannot find package 'zeromq'\nsome more");
-
-  const error = await t.throwsAsync(loadZeromq(() => Promise.reject(cause)));
-
-  t.like(error, { code: 'RAFT_ZEROMQ_MISSING', cause });
-  t.regex(error?.message ?? '', /"npm install zeromq@6".*: Cannot find package 'zeromq'$/);
-});
-
-soak('every node gets and sets; a failed one errs and catches up', async (t) => {
-  await using broker = await Broker.open(names);
-  await broker.startAll();
-
-  for (const name of names) {
-    const message = await served(() => broker.set(name, `k of ${name}`, 'né'));
-    t.like(message, { key: `k of ${name}`, value: 'né' });
-  }
-  for (const name of names) {
-    t.like(await served(() => broker.get(name, 'k of node-10')), { value: 'né' });
-  }
-  const missing = await served(() => broker.get('node-1', 'foobar'));
-  t.like(missing, { error: 'No such key: foobar' });
-
-  broker.cut('#fail-node-1#', ['node-1']);
-  t.regex(String((await broker.get('node-1', 'k of node-1')).message['error']), errors);
-  t.regex(String((await broker.set('node-1', 'k of node-1', 'lost')).message['error']), errors);
-  const set = await served(() => broker.set('node-100', 'k of node-1', 'new'));
-  t.like(set, { value: 'new' });
-  t.regex(String((await broker.get('node-1', 'k of node-1')).message['error']), errors);
-
-  broker.heal('#fail-node-1#', { deliver: false });
-  t.like(await served(() => broker.get('node-1', 'k of node-1')), { value: 'new' });
-  t.deepEqual(broker.faults, []);
-});
+test.serial(
+  'the optional zeromq package, which the other tests in this file need, is installed',
+  async (t) => {
+    await t.notThrowsAsync(loadZeromq());
+  },
+);
 
 test.serial(
-  'messages between nodes have the names of the course and readable fields @slow',
+  'without zeromq, loading fails with RAFT_ZEROMQ_MISSING and says what to install',
+  async (t) => {
+    const cause = new Error("Cannot find package 'zeromq'\nsome more");
+
+    const error = await t.throwsAsync(loadZeromq(() => Promise.reject(cause)));
+
+    t.like(error, { code: 'RAFT_ZEROMQ_MISSING', cause });
+    t.regex(error?.message ?? '', /"npm install zeromq@6".*: Cannot find package 'zeromq'$/);
+  },
+);
+
+soak(
+  'every node serves get and set, and an isolated node returns errors until it reconnects and catches up',
+  async (t) => {
+    await using broker = await Broker.open(names);
+    await broker.startAll();
+
+    for (const name of names) {
+      const message = await served(() => broker.set(name, `k of ${name}`, 'né'));
+      t.like(message, { key: `k of ${name}`, value: 'né' });
+    }
+    for (const name of names) {
+      t.like(await served(() => broker.get(name, 'k of node-10')), { value: 'né' });
+    }
+    const missing = await served(() => broker.get('node-1', 'foobar'));
+    t.like(missing, { error: 'No such key: foobar' });
+
+    broker.cut('#fail-node-1#', ['node-1']);
+    t.regex(String((await broker.get('node-1', 'k of node-1')).message['error']), errors);
+    t.regex(String((await broker.set('node-1', 'k of node-1', 'lost')).message['error']), errors);
+    const set = await served(() => broker.set('node-100', 'k of node-1', 'new'));
+    t.like(set, { value: 'new' });
+    t.regex(String((await broker.get('node-1', 'k of node-1')).message['error']), errors);
+
+    broker.heal('#fail-node-1#', { deliver: false });
+    t.like(await served(() => broker.get('node-1', 'k of node-1')), { value: 'new' });
+    t.deepEqual(broker.faults, []);
+  },
+);
+
+test.serial(
+  'messages between nodes use the expected type names, such as appendEntries, and contain readable commands @slow',
   async (t) => {
     await using broker = await Broker.open(['a', 'b', 'c']);
     await broker.startAll();
@@ -83,57 +95,67 @@ test.serial(
   },
 );
 
-soak('an interleaved request gets one response, and one for another node is ignored', async (t) => {
-  await using broker = await Broker.open(['a', 'b']);
-  const unknown = ['--role', 'leader', '-x', '--data=7', 'word', '--', '--'];
-  // Unknown arguments are ignored, wherever they are.
-  await Promise.all([
-    broker.start('a', { before: unknown, after: unknown }),
-    broker.start('b', { before: ['follower'], after: ['--verbose', '-v'] }),
-  ]);
-  await served(() => broker.set('a', 'k', '1'));
+soak(
+  'a request whose frames are interleaved with another message gets one response, and one for another node is ignored',
+  async (t) => {
+    await using broker = await Broker.open(['a', 'b']);
+    const unknown = ['--role', 'leader', '-x', '--data=7', 'word', '--', '--'];
+    // Unknown arguments are ignored, wherever they are.
+    await Promise.all([
+      broker.start('a', { before: unknown, after: unknown }),
+      broker.start('b', { before: ['follower'], after: ['--verbose', '-v'] }),
+    ]);
+    await served(() => broker.set('a', 'k', '1'));
 
-  t.like(await served(() => broker.get('b', 'k', 'a')), { value: '1' });
-  t.like(await served(() => broker.get('b', 'k', 'b')), { value: '1' });
-  broker.publish('a', { type: 'set', destination: 'b', id: 99, key: 'other', value: 'lost' });
-  t.like(await served(() => broker.get('a', 'other')), { error: 'No such key: other' });
-  t.deepEqual(broker.faults, []);
-});
+    t.like(await served(() => broker.get('b', 'k', 'a')), { value: '1' });
+    t.like(await served(() => broker.get('b', 'k', 'b')), { value: '1' });
+    broker.publish('a', { type: 'set', destination: 'b', id: 99, key: 'other', value: 'lost' });
+    t.like(await served(() => broker.get('a', 'other')), { error: 'No such key: other' });
+    t.deepEqual(broker.faults, []);
+  },
+);
 
-soak('two and two nodes fail every request, and serve when they are one again', async (t) => {
-  await using broker = await Broker.open(['a', 'b', 'c', 'd']);
-  await broker.startAll();
-  t.like(await served(() => broker.set('a', 'k', '1')), { value: '1' });
+soak(
+  'a cluster split into two halves fails every request, and serves requests again after the partition heals',
+  async (t) => {
+    await using broker = await Broker.open(['a', 'b', 'c', 'd']);
+    await broker.startAll();
+    t.like(await served(() => broker.set('a', 'k', '1')), { value: '1' });
 
-  broker.cut('half', ['a', 'b']);
-  const requests = broker.names.flatMap((name) => [
-    broker.get(name, 'k'),
-    broker.set(name, 'k', '2'),
-  ]);
-  for (const { message } of await Promise.all(requests)) t.regex(String(message['error']), errors);
-  t.true(broker.held.length > 0);
+    broker.cut('half', ['a', 'b']);
+    const requests = broker.names.flatMap((name) => [
+      broker.get(name, 'k'),
+      broker.set(name, 'k', '2'),
+    ]);
+    for (const { message } of await Promise.all(requests))
+      t.regex(String(message['error']), errors);
+    t.true(broker.held.length > 0);
 
-  broker.heal('half', { deliver: true });
-  t.like(await served(() => broker.set('d', 'k', '3')), { value: '3' });
-  t.like(await served(() => broker.get('a', 'k')), { value: '3' });
-  t.deepEqual(broker.faults, []);
-});
+    broker.heal('half', { deliver: true });
+    t.like(await served(() => broker.set('d', 'k', '3')), { value: '3' });
+    t.like(await served(() => broker.get('a', 'k')), { value: '3' });
+    t.deepEqual(broker.faults, []);
+  },
+);
 
-soak('a second start announces itself, and goes on with the state of the first', async (t) => {
-  await using broker = await Broker.open(['a', 'b', 'c']);
-  await broker.start('b');
-  await broker.start('c');
-  const first = broker.spawn('a');
-  await broker.heard('a');
-  await served(() => broker.set('b', 'k', '1'));
-  first.process.kill('SIGKILL');
-  await first.ended;
+soak(
+  'a node that is killed and restarted reconnects to the broker and serves the earlier data',
+  async (t) => {
+    await using broker = await Broker.open(['a', 'b', 'c']);
+    await broker.start('b');
+    await broker.start('c');
+    const first = broker.spawn('a');
+    await broker.heard('a');
+    await served(() => broker.set('b', 'k', '1'));
+    first.process.kill('SIGKILL');
+    await first.ended;
 
-  await broker.start('a');
+    await broker.start('a');
 
-  t.like(await served(() => broker.get('a', 'k')), { value: '1' });
-  t.deepEqual(broker.faults, []);
-});
+    t.like(await served(() => broker.get('a', 'k')), { value: '1' });
+    t.deepEqual(broker.faults, []);
+  },
+);
 
 soak('a second instance of a running node exits immediately and damages nothing', async (t) => {
   await using broker = await Broker.open(['a', 'b']);
@@ -205,12 +227,12 @@ soak('a node that finds no broker reports it and exits with 1', async (t) => {
 
 const router = ['--router-endpoint', 'tcp://127.0.0.1:9'];
 const unusable: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ['nothing', [], /--node-name is required\. See "balsa-node --help"/],
+  ['no arguments', [], /--node-name is required\. See "balsa-node --help"/],
   ['no endpoints', ['--node-name', 'a'], /--pub-endpoint is required/],
-  ['a name at the end', ['--node-name'], /--node-name needs a value/],
-  ['a name that is empty', ['--node-name='], /--node-name needs a value/],
+  ['no value after --node-name', ['--node-name'], /--node-name needs a value/],
+  ['an empty node name', ['--node-name='], /--node-name needs a value/],
   [
-    'a name without an end',
+    'a node name of more than 64 characters',
     ['--node-name', 'a'.repeat(65), '--pub-endpoint', 'tcp://127.0.0.1:9', ...router],
     /The node name a{65} exceeds the limit of 64 characters/,
   ],

@@ -1,6 +1,6 @@
 /**
- * Nodes under a broker without sockets, processes or time: every message is JSON, every step is
- * taken when the test says so.
+ * Provides a simulated chistributed broker that needs no sockets, processes or real time. Messages
+ * are still serialized as JSON, and time advances only when the test asks for it.
  */
 import { setImmediate } from 'node:timers/promises';
 import { BrokerNode, entryBytesMax } from '../../../../src/lab/chistributed/broker/broker-node.js';
@@ -9,7 +9,7 @@ import { createMemory, openMemoryStorage } from '../../../../src/storage/index.j
 import { ManualClock } from '../../../client/manual-clock.js';
 import { HeldMessages } from './held-messages.js';
 
-/** An answer, and when it came, in ms since the first node was started. */
+/** A response, and its arrival time in milliseconds since the first node was started. */
 export interface PaperAnswer {
   readonly source: string;
   readonly message: RecordFields;
@@ -61,7 +61,7 @@ export class PaperBroker implements Disposable {
     return node;
   }
 
-  /** Starts a node, or another incarnation of it on what the one before has stored. */
+  /** Starts a node, or restarts it with the state that it has stored. */
   start(name: string): void {
     this.stop(name);
     const incarnation = (this.#incarnations.get(name) ?? 0) + 1;
@@ -95,7 +95,7 @@ export class PaperBroker implements Disposable {
     return this.untilLeader();
   }
 
-  /** Time passes until a line of the log says that somebody leads; the last one who said so. */
+  /** Advances time until the log reports a leader, and returns the latest one. */
   async untilLeader(afterLines = 0): Promise<string> {
     const leading = (): string | undefined =>
       this.lines.slice(afterLines).findLast((line) => line.endsWith(': leader'));
@@ -136,7 +136,7 @@ export class PaperBroker implements Disposable {
     return this.answers.filter(({ message }) => message['id'] === id);
   }
 
-  /** Time passes until the request is answered; its first answer. */
+  /** Advances time until the request gets a response, and returns the first one. */
   async answer(id: number): Promise<PaperAnswer> {
     await this.until(() => this.answersTo(id).length > 0);
     return this.answersTo(id)[0] as PaperAnswer;
@@ -161,7 +161,7 @@ export class PaperBroker implements Disposable {
     for (const name of this.names) this.stop(name);
   }
 
-  /** Delivers all messages, and lets the clients in the nodes do what their promises are for. */
+  /** Delivers all messages, and lets the pending promise callbacks in the nodes run. */
   async #deliver(): Promise<void> {
     do {
       for (let next = this.#mail.shift(); next; next = this.#mail.shift()) next();

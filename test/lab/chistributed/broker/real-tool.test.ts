@@ -1,4 +1,7 @@
-/** The executable under the real chistributed, where its source is at hand: CHISTRIBUTED_SRC. */
+/**
+ * Tests the `balsa-node` executable under the original chistributed, a teaching tool written in
+ * Python. The test is skipped unless CHISTRIBUTED_SRC points to the tool's source code.
+ */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -17,10 +20,10 @@ const executable = fileURLToPath(
   new URL('../../../../../lib/src/cli/balsa-node.js', import.meta.url),
 );
 
-const title = 'the real chistributed starts, drives, fails and restarts our nodes @slow';
+const title = 'the original chistributed can start, query, isolate and restart balsa nodes @slow';
 
 if (source === undefined) {
-  test.skip(`${title} (skipped: CHISTRIBUTED_SRC does not name its source)`, () => {});
+  test.skip(`${title} (skipped: CHISTRIBUTED_SRC is not set)`, () => {});
 } else {
   test.serial(title, async (t) => {
     t.timeout(hangMs);
