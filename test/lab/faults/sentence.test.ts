@@ -1,3 +1,7 @@
+/**
+ * Tests `faultSentence()`, which describes an injected fault in plain English for reports and the
+ * dashboard.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import type { FaultSpec } from '../../../src/lab/faults/fault.js';
@@ -37,12 +41,12 @@ test('each cut is described once, even if no two nodes can reach the same set of
   t.is(partitionText({ kind: 'links', links }), 'n1 is cut off from n3 and n4; n2 from n4');
 });
 
-test('a link that is cut one way leaves one end deaf', (t) => {
+test('a one-way partition is described by which nodes receive nothing from which', (t) => {
   t.is(partitionText({ kind: 'one-way', from: 'n1', to: 'n2' }), 'n2 receives nothing from n1');
   t.is(partitionText({ kind: 'one-way', from: 'n1' }), 'n2, n3, n4 and n5 receive nothing from n1');
 });
 
-test('the node that leads is called the leader if it is named', (t) => {
+test('an affected node that is the leader is labeled as the leader', (t) => {
   const full: FaultSpec = { kind: 'disk', nodes: 'leader', faults: { fullChance: 1 } };
   const victims = { nodes: ['n2'], links: [] };
 
@@ -53,7 +57,7 @@ test('the node that leads is called the leader if it is named', (t) => {
   t.is(faultSentence(pause, two), 'n1 and n2 (leader) are paused');
 });
 
-test('a fault of links says which messages it changes, and how', (t) => {
+test('a link fault is described by which messages it affects, and how', (t) => {
   const textOf = (options: LinkOptions): string =>
     faultSentence({ kind: 'link', options }, { nodes: [], links: linksOf(options, five) });
   const between = { from: 'n1', to: 'n2' };
@@ -70,7 +74,7 @@ test('a fault of links says which messages it changes, and how', (t) => {
   );
 });
 
-test('a change of members says what an operator tries', (t) => {
+test('a membership change is described as what an operator tries to do', (t) => {
   const faults: FaultSpec[] = [
     { kind: 'change', add: 1, nodes: 'leader', isLost: true },
     { kind: 'change', addLearners: 2, promotes: true, nodes: 'leader', demotes: true },
@@ -87,7 +91,7 @@ test('a change of members says what an operator tries', (t) => {
   );
 });
 
-test('a fault of the host says what has happened to it', (t) => {
+test('wall clock jumps, thread exits, process exits and reboots each have a description', (t) => {
   const faults: FaultSpec[] = [
     { kind: 'calendar-jump', byMs: -3 * 86_400_000 },
     { kind: 'thread-exit', client: 1 },
@@ -106,7 +110,7 @@ test('a fault of the host says what has happened to it', (t) => {
   );
 });
 
-test('every other fault has a sentence for one node and for several', (t) => {
+test('pause, crash, disk, clock and election faults are described for one node and for several', (t) => {
   const faults: FaultSpec[] = [
     { kind: 'pause', nodes: 'all' },
     { kind: 'crash', nodes: 'all' },

@@ -1,3 +1,8 @@
+/**
+ * Tests the workloads that generate histories for the linearizability checker. Each workload must
+ * pass on a correct fake store, and must expose the defects that are deliberately built into a
+ * faulty one.
+ */
 import { Prng } from '../../../src/base/prng.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
@@ -15,7 +20,7 @@ interface Run {
   readonly signal?: AbortSignal;
 }
 
-/** Two virtual seconds of eight processes. */
+/** Runs a workload with eight logical clients for two seconds of virtual time. */
 async function record({ workload, seed = 1, defect, signal }: Run): Promise<HistoryEvent[]> {
   const clock = new HurriedClock();
   const events: HistoryEvent[] = [];
@@ -37,24 +42,27 @@ async function record({ workload, seed = 1, defect, signal }: Run): Promise<Hist
 
 for (const workload of workloadNames) {
   const register = workload === 'register' || workload === 'transactions' ? test : soak;
-  register(`${workload}: what a store does that is right is linearizable @slow`, async (t) => {
-    const events = await record({ workload });
-    const { verdict, keys } = await checkHistory(operationsOf(events));
+  register(
+    `the ${workload} workload produces a linearizable history on a correct store @slow`,
+    async (t) => {
+      const events = await record({ workload });
+      const { verdict, keys } = await checkHistory(operationsOf(events));
 
-    t.is(verdict, 'linearizable', keys[0]?.reason);
-    const count = (type: HistoryEvent['type']): number =>
-      events.filter((event) => event.type === type).length;
-    t.true(count('ok') > 300);
-    t.true(count('fail') > 10);
-    t.is(count('invoke'), count('ok') + count('fail') + count('info'));
-    if (workload === 'locks') return;
-    t.true(count('info') > 3, 'writes whose outcome stays unknown');
-    const settled = new Set(events.flatMap(({ isSettled, type }) => (isSettled ? type : [])));
-    t.deepEqual([...settled].sort(), ['fail', 'ok']);
-  });
+      t.is(verdict, 'linearizable', keys[0]?.reason);
+      const count = (type: HistoryEvent['type']): number =>
+        events.filter((event) => event.type === type).length;
+      t.true(count('ok') > 300);
+      t.true(count('fail') > 10);
+      t.is(count('invoke'), count('ok') + count('fail') + count('info'));
+      if (workload === 'locks') return;
+      t.true(count('info') > 3, 'writes whose outcome stays unknown');
+      const settled = new Set(events.flatMap(({ isSettled, type }) => (isSettled ? type : [])));
+      t.deepEqual([...settled].sort(), ['fail', 'ok']);
+    },
+  );
 }
 
-/** Where each defect can show. */
+/** The workloads that can detect each defect. */
 const workloadsOf: { readonly [name in Defect]: readonly WorkloadName[] } = {
   'stale read': ['register', 'cas', 'bank', 'transactions', 'leases'],
   'lost update': ['register', 'append', 'bank', 'transactions', 'leases', 'locks'],
@@ -85,15 +93,18 @@ const workloadsOf: { readonly [name in Defect]: readonly WorkloadName[] } = {
 for (const defect of defects) {
   for (const workload of workloadsOf[defect]) {
     const register = workload === 'register' ? test : soak;
-    register(`${workload}: the defect '${defect}' is found @slow`, async (t) => {
-      const { verdict } = await checkHistory(operationsOf(await record({ workload, defect })));
+    register(
+      `the ${workload} workload detects a store with the defect '${defect}' @slow`,
+      async (t) => {
+        const { verdict } = await checkHistory(operationsOf(await record({ workload, defect })));
 
-      t.is(verdict, 'illegal');
-    });
+        t.is(verdict, 'illegal');
+      },
+    );
   }
 }
 
-soak('one seed fixes a history, and another one gives another', async (t) => {
+soak('the same seed produces the same history, and a different seed a different one', async (t) => {
   const first = await record({ workload: 'cas', seed: 5 });
 
   t.deepEqual(await record({ workload: 'cas', seed: 5 }), first);
@@ -108,7 +119,7 @@ test('a process records no more events after an operation with an unknown outcom
   }
 });
 
-test('an abort stops the processes, and every operation is completed', async (t) => {
+test('a workload whose signal is already aborted records no operations', async (t) => {
   const abort = new AbortController();
   abort.abort();
 
@@ -116,7 +127,7 @@ test('an abort stops the processes, and every operation is completed', async (t)
 });
 
 soak(
-  'an append carries the list that was read and one element, a transfer all accounts',
+  'each cas of the append workload adds one element, and each cas of the bank workload preserves the total',
   async (t) => {
     const casOf = async (workload: WorkloadName): Promise<HistoryEvent[]> =>
       (await record({ workload })).filter(({ op, type }) => op === 'cas' && type === 'invoke');

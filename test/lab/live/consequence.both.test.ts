@@ -1,4 +1,7 @@
-/** What the page says before a fault, held against what a real cluster then does. */
+/**
+ * Tests the prompt that the dashboard shows before it injects a fault, and checks its prediction
+ * against what a real cluster then does.
+ */
 
 import { Prng } from '../../../src/base/prng.js';
 import { createCluster } from '../../../src/index.js';
@@ -48,40 +51,43 @@ test('the confirmation prompt for a fault says whether writes will stop, wait or
 });
 
 for (let seed = 1; seed <= trials(4, 12); seed += 1) {
-  soak(`writes stop at the fault that the page warns of, and not before (${seed})`, async (t) => {
-    const prng = new Prng(seed);
-    const size = [3, 5, 2, 1][seed % 4];
-    await using cluster = await createCluster({ size, threads: 0, dataDir: directoryOf(t) });
-    using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
-    await using controls = new Controls(cluster, broadcaster);
-    const recording = new Projector([], cluster.nodes);
-    using _viewing = broadcaster.show((events) => recording.add(events));
-    const scene = () => recording.sceneAt(recording.endsAt);
+  soak(
+    `writes continue through random faults until the dashboard warns that they will stop (seed ${seed})`,
+    async (t) => {
+      const prng = new Prng(seed);
+      const size = [3, 5, 2, 1][seed % 4];
+      await using cluster = await createCluster({ size, threads: 0, dataDir: directoryOf(t) });
+      using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
+      await using controls = new Controls(cluster, broadcaster);
+      const recording = new Projector([], cluster.nodes);
+      using _viewing = broadcaster.show((events) => recording.add(events));
+      const scene = () => recording.sceneAt(recording.endsAt);
 
-    for (let question = ''; !question.includes('STOP'); ) {
-      await until(() => cluster.set('k', 1).catch(() => false));
-      // The recording is a little behind the cluster.
-      await until(
-        () =>
-          `${[...scene().faults.keys()].sort()}` ===
-            `${[...faultsOf(cluster.faults, cluster.status()).keys()].sort()}` &&
-          leadersOf(scene().nodes).length > 0,
-      );
-      const running = cluster
-        .status()
-        .nodes.filter((one) => one.state === 'running' && !one.diskFaults);
-      const node = prng.pick(running).id;
-      const other = prng.pick(cluster.nodes);
-      const order = prng.pick([
-        ...['pause', 'crash', 'isolate'].map((name) => ({ order: name, node })),
-        ...['full', 'failing'].map((fault) => ({ order: 'disk', node, fault })),
-        ...(other === node ? [] : [{ order: 'link', between: [node, other], fault: 'cut' }]),
-      ]);
-      question = confirmationFor([order], scene());
-      t.log(question);
-      t.like(await controls.execute(order), { isDone: true });
-    }
+      for (let question = ''; !question.includes('STOP'); ) {
+        await until(() => cluster.set('k', 1).catch(() => false));
+        // The recording is a little behind the cluster.
+        await until(
+          () =>
+            `${[...scene().faults.keys()].sort()}` ===
+              `${[...faultsOf(cluster.faults, cluster.status()).keys()].sort()}` &&
+            leadersOf(scene().nodes).length > 0,
+        );
+        const running = cluster
+          .status()
+          .nodes.filter((one) => one.state === 'running' && !one.diskFaults);
+        const node = prng.pick(running).id;
+        const other = prng.pick(cluster.nodes);
+        const order = prng.pick([
+          ...['pause', 'crash', 'isolate'].map((name) => ({ order: name, node })),
+          ...['full', 'failing'].map((fault) => ({ order: 'disk', node, fault })),
+          ...(other === node ? [] : [{ order: 'link', between: [node, other], fault: 'cut' }]),
+        ]);
+        question = confirmationFor([order], scene());
+        t.log(question);
+        t.like(await controls.execute(order), { isDone: true });
+      }
 
-    await t.throwsAsync(cluster.set('k', 2, { timeoutMs: 1_500 }));
-  });
+      await t.throwsAsync(cluster.set('k', 2, { timeoutMs: 1_500 }));
+    },
+  );
 }

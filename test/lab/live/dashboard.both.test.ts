@@ -1,4 +1,8 @@
-// Real threads: the page shows and hurts a live cluster.
+/**
+ * Tests `dashboard()` over HTTP against a running cluster. The page sends commands (`Order`
+ * objects), for example to inject faults, and receives a recording of the cluster as a stream of
+ * events.
+ */
 import type { Cluster } from '../../../src/index.js';
 import { dashboard } from '../../../src/lab/live/index.js';
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
@@ -80,65 +84,77 @@ test.serial(
   },
 );
 
-test.serial('orders change the members, and the recording has each step', async (t) => {
-  await using cluster = await steadyCluster({ size: 1 });
-  await using page = await dashboard(cluster);
-  const viewer = await watch(page.url);
-  // The report of a short joint phase may come too late, and then the cluster does not tell of it.
-  const told: string[] = [];
-  cluster.on('configuration-changed', ({ configuration: { outgoing, voters } }) => {
-    if (outgoing) told.push(`${outgoing} to ${voters}`);
-  });
-  const answer = async (order: Order): Promise<string> => (await give(page.url, order)).text;
+test.serial(
+  'dashboard commands add, promote and replace nodes, and the recording shows each membership step',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 1 });
+    await using page = await dashboard(cluster);
+    const viewer = await watch(page.url);
+    // The cluster may not emit an event for a very short joint phase, so compare with the events that
+    // it did emit.
+    const told: string[] = [];
+    cluster.on('configuration-changed', ({ configuration: { outgoing, voters } }) => {
+      if (outgoing) told.push(`${outgoing} to ${voters}`);
+    });
+    const answer = async (order: Order): Promise<string> => (await give(page.url, order)).text;
 
-  t.is(await answer({ order: 'add', isLearner: true }), 'Added n2 as a learner.');
-  t.is(await answer({ order: 'remove', node: 'n1' }), 'Could not remove n1. It is the only voter.');
-  t.is(
-    await answer({ order: 'promote', node: 'n1' }),
-    'Could not promote n1. It is not a learner.',
-  );
-  t.is(await answer({ order: 'promote', node: 'n2' }), 'Promoted n2 to a voter.');
-  t.is(await answer({ order: 'replace', node: 'n2' }), 'Replaced n2 with n3.');
-  t.like(await give(page.url, { order: 'remove', node: 'n2' }), { isDone: false });
-  await cluster.removeNode('n1');
-  const last = await viewer.sees(({ members, logs }) => {
-    return String(members.nodes) === 'n3' && logs.get('n3')?.entries.at(-1) !== undefined;
-  });
+    t.is(await answer({ order: 'add', isLearner: true }), 'Added n2 as a learner.');
+    t.is(
+      await answer({ order: 'remove', node: 'n1' }),
+      'Could not remove n1. It is the only voter.',
+    );
+    t.is(
+      await answer({ order: 'promote', node: 'n1' }),
+      'Could not promote n1. It is not a learner.',
+    );
+    t.is(await answer({ order: 'promote', node: 'n2' }), 'Promoted n2 to a voter.');
+    t.is(await answer({ order: 'replace', node: 'n2' }), 'Replaced n2 with n3.');
+    t.like(await give(page.url, { order: 'remove', node: 'n2' }), { isDone: false });
+    await cluster.removeNode('n1');
+    const last = await viewer.sees(({ members, logs }) => {
+      return String(members.nodes) === 'n3' && logs.get('n3')?.entries.at(-1) !== undefined;
+    });
 
-  t.deepEqual([...last.nodes.keys(), ...last.logs.keys()], ['n3', 'n3']);
-  const joints = viewer.events.flatMap((event) => {
-    return event.kind === 'members' && event.outgoing ? `${event.outgoing} to ${event.voters}` : [];
-  });
-  t.deepEqual([...new Set(joints)], [...new Set(told)]);
-  t.deepEqual(
-    viewer.events.filter(({ kind }) => kind === 'fault'),
-    [],
-  );
-});
+    t.deepEqual([...last.nodes.keys(), ...last.logs.keys()], ['n3', 'n3']);
+    const joints = viewer.events.flatMap((event) => {
+      return event.kind === 'members' && event.outgoing
+        ? `${event.outgoing} to ${event.voters}`
+        : [];
+    });
+    t.deepEqual([...new Set(joints)], [...new Set(told)]);
+    t.deepEqual(
+      viewer.events.filter(({ kind }) => kind === 'fault'),
+      [],
+    );
+  },
+);
 
-soak('a node that has the name of one that was given up is recorded anew', async (t) => {
-  await using cluster = await steadyCluster({ size: 1 });
-  await using page = await dashboard(cluster);
-  const viewer = await watch(page.url);
-  // So it never catches up, and looks the same each time.
-  cluster.on('node-started', ({ nodeId }) => void cluster.isolate([nodeId]));
+soak(
+  'a node that reuses the name of one whose addition was aborted appears in the recording again',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 1 });
+    await using page = await dashboard(cluster);
+    const viewer = await watch(page.url);
+    // Isolate the new node, so that it never catches up and looks the same in each round.
+    cluster.on('node-started', ({ nodeId }) => void cluster.isolate([nodeId]));
 
-  for (let round = 0; round < 2; round += 1) {
-    const ending = new AbortController();
-    const adding = t.throwsAsync(cluster.addNode('spare', { signal: ending.signal }));
-    await viewer.sees(({ nodes, logs }) => nodes.has('spare') && logs.has('spare'));
-    const second = await give(page.url, { order: 'add' });
-    await cluster.crash(['spare'], { restart: false });
-    t.is(stateOf(cluster, 'spare'), 'down');
-    ending.abort(new Error('given up'));
-    await adding;
+    for (let round = 0; round < 2; round += 1) {
+      const ending = new AbortController();
+      const adding = t.throwsAsync(cluster.addNode('spare', { signal: ending.signal }));
+      await viewer.sees(({ nodes, logs }) => nodes.has('spare') && logs.has('spare'));
+      const second = await give(page.url, { order: 'add' });
+      await cluster.crash(['spare'], { restart: false });
+      t.is(stateOf(cluster, 'spare'), 'down');
+      ending.abort(new Error('given up'));
+      await adding;
 
-    t.regex(second.text, /Another membership change/);
-    await viewer.sees(({ nodes, logs }) => nodes.size === 1 && logs.size === 1);
-  }
-});
+      t.regex(second.text, /Another membership change/);
+      await viewer.sees(({ nodes, logs }) => nodes.size === 1 && logs.size === 1);
+    }
+  },
+);
 
-soak('healing starts a node once, even if its disk has stopped it', async (t) => {
+soak('the heal command restarts a node that a full disk has stopped', async (t) => {
   await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
   await using page = await dashboard(cluster);
   const node = cluster.nodes.find((id) => id !== cluster.leaderId) ?? '';
@@ -152,7 +168,7 @@ soak('healing starts a node once, even if its disk has stopped it', async (t) =>
   t.is(stateOf(cluster, node), 'running');
 });
 
-soak('an order that cannot be carried out says why', async (t) => {
+soak('a command that cannot be executed responds with the reason', async (t) => {
   await using cluster = await steadyCluster({ size: 2 });
   await using page = await dashboard(cluster);
 
@@ -173,61 +189,70 @@ soak('an order that cannot be carried out says why', async (t) => {
   });
 });
 
-soak('who comes gets the whole recording, then what is new, and a verdict', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  await using page = await dashboard(cluster, { isAlwaysRecording: true });
-  await cluster.set('</script><b>', '\n\ndata: []\n\n');
+soak(
+  'a viewer that connects late gets earlier events, then new ones, and the verdict of a linearizability check',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
+    await using page = await dashboard(cluster, { isAlwaysRecording: true });
+    await cluster.set('</script><b>', '\n\ndata: []\n\n');
 
-  const viewer = await watch(page.url);
-  await viewer.sees(({ logs }) => {
-    return logs.size === 3 && logs.get('n1')?.entries.at(-1)?.text === 'set </script><b>';
-  });
-  await give(page.url, { order: 'load', isOn: true });
-  // Only the keys of these clients have a tilde.
-  await viewer.finds('call', ({ text }) => text.includes('~'));
-  await give(page.url, { order: 'load', isOn: false });
-  await give(page.url, { order: 'check' });
-  const { verdict, nodes } = await viewer.sees((scene) => scene.verdict !== undefined);
+    const viewer = await watch(page.url);
+    await viewer.sees(({ logs }) => {
+      return logs.size === 3 && logs.get('n1')?.entries.at(-1)?.text === 'set </script><b>';
+    });
+    await give(page.url, { order: 'load', isOn: true });
+    // Only the keys of these clients have a tilde.
+    await viewer.finds('call', ({ text }) => text.includes('~'));
+    await give(page.url, { order: 'load', isOn: false });
+    await give(page.url, { order: 'check' });
+    const { verdict, nodes } = await viewer.sees((scene) => scene.verdict !== undefined);
 
-  t.like(verdict, { verdict: 'linearizable', reason: '' });
-  t.true((verdict?.operations ?? 0) > 0);
-  t.deepEqual([...nodes.keys()], ['n1', 'n2', 'n3']);
-});
+    t.like(verdict, { verdict: 'linearizable', reason: '' });
+    t.true((verdict?.operations ?? 0) > 0);
+    t.deepEqual([...nodes.keys()], ['n1', 'n2', 'n3']);
+  },
+);
 
-test.serial('with hasClients, only the first viewer starts the clients @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  await using page = await dashboard(cluster, { hasClients: true, isAlwaysRecording: true });
-  t.is(await cluster.count({}), 0);
+test.serial(
+  'with hasClients, the demo clients start for the first viewer, but not again for a later one @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
+    await using page = await dashboard(cluster, { hasClients: true, isAlwaysRecording: true });
+    t.is(await cluster.count({}), 0);
 
-  const first = await watch(page.url);
-  await first.sees(({ hasClients }) => hasClients);
-  await give(page.url, { order: 'load', isOn: false });
-  const second = await watch(page.url);
-  await give(page.url, { order: 'pace', hopMs: 1 });
+    const first = await watch(page.url);
+    await first.sees(({ hasClients }) => hasClients);
+    await give(page.url, { order: 'load', isOn: false });
+    const second = await watch(page.url);
+    await give(page.url, { order: 'pace', hopMs: 1 });
 
-  t.false((await second.sees(({ hopMs }) => hopMs === 1)).hasClients);
-});
+    t.false((await second.sees(({ hopMs }) => hopMs === 1)).hasClients);
+  },
+);
 
-soak('closing the page takes back what was done there', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  await cluster.transferLeadership('n3', { timeoutMs: 60_000 });
-  await cluster.set('own', 1);
-  const own = cluster.link({ delayMs: 1 });
-  const page = await dashboard(cluster);
-  await give(page.url, { order: 'crash', node: 'n1' });
-  await give(page.url, { order: 'pause', node: 'n2' });
-  await give(page.url, { order: 'link', between: ['n1', 'n2'], fault: 'cut' });
-  await give(page.url, { order: 'load', isOn: true });
-  await give(page.url, { order: 'pace', hopMs: 100 });
+soak(
+  'closing the dashboard undoes its faults and removes its demo data, but keeps those of the application',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
+    await cluster.transferLeadership('n3', { timeoutMs: 60_000 });
+    await cluster.set('own', 1);
+    const own = cluster.link({ delayMs: 1 });
+    const page = await dashboard(cluster);
+    await give(page.url, { order: 'crash', node: 'n1' });
+    await give(page.url, { order: 'pause', node: 'n2' });
+    await give(page.url, { order: 'link', between: ['n1', 'n2'], fault: 'cut' });
+    await give(page.url, { order: 'load', isOn: true });
+    await give(page.url, { order: 'pace', hopMs: 100 });
 
-  await page.close();
+    await page.close();
 
-  t.deepEqual([stateOf(cluster, 'n1'), stateOf(cluster, 'n2')], ['running', 'running']);
-  t.deepEqual(cluster.faults, [own]);
-  t.is(cluster.hopMs, 0);
-  t.is(await cluster.count({}), 1);
-  await t.throwsAsync(ask(page.url), { code: 'ECONNREFUSED' });
-});
+    t.deepEqual([stateOf(cluster, 'n1'), stateOf(cluster, 'n2')], ['running', 'running']);
+    t.deepEqual(cluster.faults, [own]);
+    t.is(cluster.hopMs, 0);
+    t.is(await cluster.count({}), 1);
+    await t.throwsAsync(ask(page.url), { code: 'ECONNREFUSED' });
+  },
+);
 
 test.serial(
   'a dashboard closes with its cluster, and cannot be opened for a closed cluster',

@@ -1,9 +1,9 @@
-/** The dashboard says why its check of the demo clients' calls was inconclusive. */
+/** Tests the dashboard's linearizability check of the calls that its demo clients have made. */
 import test from 'ava';
 import { DemoClients } from '../../../src/lab/live/demo-clients.js';
 import { verdictText } from '../../../src/lab/recording/headline.js';
 
-test('a check while no call has succeeded says that there is nothing to check', async (t) => {
+test('the check is reported as inconclusive if no call has succeeded yet', async (t) => {
   let onCall = (): void => {};
   const called = new Promise<void>((resolve) => {
     onCall = resolve;

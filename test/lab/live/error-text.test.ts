@@ -1,4 +1,7 @@
-/** Tests that the dashboard's errors advise its own controls instead of balsa's methods. */
+/**
+ * Tests that error messages on the dashboard refer to its own controls instead of balsa's API
+ * methods.
+ */
 import test from 'ava';
 import { majorityLost, noSpace, storeFull } from '../../../src/client/failure.js';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
@@ -8,7 +11,7 @@ import { steadyCluster } from './steady-cluster.js';
 
 const methodCall = /\w\((\w+)?\)/;
 
-test('no rejected command names a method or an argument', async (t) => {
+test('the message for a rejected dashboard command mentions no API method', async (t) => {
   await using cluster = await steadyCluster({ size: 1, threads: 0 });
   using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: false, onEmpty: () => {} });
   await using controls = new Controls(cluster, broadcaster);
@@ -38,7 +41,7 @@ test('no rejected command names a method or an argument', async (t) => {
   }
 });
 
-test('errors about a lost majority or a full store lose their advice to call a method', (t) => {
+test('errorText() removes the advice to call a method from errors about a lost majority or a full store', (t) => {
   const batch = { options: {}, delivery: { nodeId: 'n1', attempts: 1 }, failedOutcome: 'rejected' };
   const failure = { nodeId: 'n1', code: 'RAFT_STORAGE_FAILED', message: 'The disk is full.' };
 

@@ -1,4 +1,7 @@
-/** A recording lists each fault before the election that it caused. */
+/**
+ * Tests that the dashboard's recording of a cluster lists each fault before the election that it
+ * caused.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
@@ -62,7 +65,7 @@ for (const { cause, before = {}, after = {}, faults = [], first } of [
   { cause: 'a partition', faults: [partition], first: /^partition/ },
   { cause: 'a restart', before: { state: 'down' }, after: { state: 'running' }, first: /^end of/ },
 ]) {
-  test(`${cause} precedes an election that the same poll reports`, async (t) => {
+  test(`${cause} is recorded before an election that is detected in the same poll`, async (t) => {
     const { cluster, n1 } = polledCluster(before);
     const { untilElected } = watch(t, cluster);
 
@@ -76,25 +79,28 @@ for (const { cause, before = {}, after = {}, faults = [], first } of [
   });
 }
 
-test.serial('a crash precedes the election, even if the main thread is busy @slow', async (t) => {
-  await using cluster = await createCluster();
-  await cluster.set('x', 1);
-  const node = await cluster.waitForLeader();
-  const { controls, untilElected } = watch(t, cluster);
+test.serial(
+  'a crash is recorded before the resulting election, even if the main thread is blocked @slow',
+  async (t) => {
+    await using cluster = await createCluster();
+    await cluster.set('x', 1);
+    const node = await cluster.waitForLeader();
+    const { controls, untilElected } = watch(t, cluster);
 
-  // Responses wake the main thread, which then receives the election before the thread's exit.
-  await controls.execute({ order: 'load', isOn: true });
-  await cluster.set('x', 2);
-  const crashing = cluster.crash(node, { restart: false, announce: false });
-  // One second is several election timeouts.
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
-  await crashing;
+    // Responses wake the main thread, which then receives the election before the thread's exit.
+    await controls.execute({ order: 'load', isOn: true });
+    await cluster.set('x', 2);
+    const crashing = cluster.crash(node, { restart: false, announce: false });
+    // One second is several election timeouts.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
+    await crashing;
 
-  t.is((await untilElected())[0], `crash ${node}`);
-  await controls[Symbol.asyncDispose]();
-});
+    t.is((await untilElected())[0], `crash ${node}`);
+    await controls[Symbol.asyncDispose]();
+  },
+);
 
-test.serial('a killed node is down before its thread has exited', async (t) => {
+test.serial('a killed node is reported as down even before its thread has exited', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const stateOf = () => cluster.status().nodes.find(({ id }) => id === 'n3').state;
 
@@ -107,13 +113,16 @@ test.serial('a killed node is down before its thread has exited', async (t) => {
   t.is(stateOf(), 'running');
 });
 
-test.serial('a transfer follows earlier faults, and precedes its election @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  const [node, paused] = cluster.nodes.filter((id) => id !== cluster.leaderId);
-  const { controls, untilElected } = watch(t, cluster);
+test.serial(
+  'a leadership transfer is recorded after earlier faults, and before its election @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
+    const [node, paused] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+    const { controls, untilElected } = watch(t, cluster);
 
-  await controls.execute({ order: 'pause', node: paused });
-  await controls.execute({ order: 'lead', node });
+    await controls.execute({ order: 'pause', node: paused });
+    await controls.execute({ order: 'lead', node });
 
-  t.deepEqual((await untilElected()).slice(0, 2), [`pause ${paused}`, `transfer ${node}`]);
-});
+    t.deepEqual((await untilElected()).slice(0, 2), [`pause ${paused}`, `transfer ${node}`]);
+  },
+);

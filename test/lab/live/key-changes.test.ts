@@ -1,4 +1,7 @@
-/** What the dashboard's editor offers for each kind of value, and what saving a draft stores. */
+/**
+ * Tests the dashboard's value editor: which values it can show as editable text (a draft), and what
+ * saving a draft stores.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../../src/index.js';
 import { draftOf } from '../../../src/lab/live/store/drafts.js';
@@ -15,44 +18,50 @@ async function edit(cluster: Cluster, key: string, change: (text: string) => str
   return await saveKey(cluster, { order: 'edit-key', key, revision, text: change(draft.text) });
 }
 
-test.serial('an edited value differs from the original only where its text does', async (t) => {
-  const cluster = await open(t);
-  const valuesWith = (digit: number): unknown[] => [
-    digit,
-    `${digit}`,
-    `{"a": ${digit}\n`,
-    `${digit}\r\n\u202e`,
-    BigInt(digit) * 10n ** 30n,
-    new Map([[Number.NaN, digit]]),
-    { digit, at: new Date(0), none: undefined, bytes: Uint8Array.of(0), big: 2 ** 60 },
-    [digit, -0, 0.1 + 0.2],
-  ];
+test.serial(
+  'editing one digit of a value changes only that digit, and preserves types such as BigInt, Map and Date',
+  async (t) => {
+    const cluster = await open(t);
+    const valuesWith = (digit: number): unknown[] => [
+      digit,
+      `${digit}`,
+      `{"a": ${digit}\n`,
+      `${digit}\r\n\u202e`,
+      BigInt(digit) * 10n ** 30n,
+      new Map([[Number.NaN, digit]]),
+      { digit, at: new Date(0), none: undefined, bytes: Uint8Array.of(0), big: 2 ** 60 },
+      [digit, -0, 0.1 + 0.2],
+    ];
 
-  for (const [at, value] of valuesWith(5).entries()) {
-    await cluster.set('k', value);
-    await edit(cluster, 'k', (text) => text.replace('5', '8'));
-    t.deepEqual(await cluster.get('k'), valuesWith(8)[at]);
-  }
-});
+    for (const [at, value] of valuesWith(5).entries()) {
+      await cluster.set('k', value);
+      await edit(cluster, 'k', (text) => text.replace('5', '8'));
+      t.deepEqual(await cluster.get('k'), valuesWith(8)[at]);
+    }
+  },
+);
 
-test.serial('a value is read-only if it is too long, or text would lose part of it', async (t) => {
-  const cluster = await open(t);
-  const shared = { a: 1 };
-  const cycle: unknown[] = [];
-  cycle.push(cycle);
-  const long = ['x'.repeat(16_001), new Array(9_000).fill(1)];
+test.serial(
+  'a value is read-only if it is too long, or cannot be represented exactly as text',
+  async (t) => {
+    const cluster = await open(t);
+    const shared = { a: 1 };
+    const cycle: unknown[] = [];
+    cycle.push(cycle);
+    const long = ['x'.repeat(16_001), new Array(9_000).fill(1)];
 
-  for (const value of [...long, [shared, shared], cycle, new Error('far'), new Array(3)]) {
-    const { revision } = await cluster.set('k', value);
-    t.is((await openKey(cluster, 'k')).draft.form, 'read-only');
-    await t.throwsAsync(edit(cluster, 'k', String), { message: /read-only, because/ });
-    t.like(await cluster.entry('k'), { revision });
-  }
-  t.is(draftOf({ id: 2 ** 63 }, 'json').form, 'read-only');
-  t.is(draftOf([-1e21], 'json').form, 'read-only');
-  t.is(draftOf({ atMicroseconds: 1_700_000_000_000_000 }, 'json').form, 'json');
-  t.is(draftOf({ $balsa: 0.1 + 0.2 }, 'json').form, 'json');
-});
+    for (const value of [...long, [shared, shared], cycle, new Error('far'), new Array(3)]) {
+      const { revision } = await cluster.set('k', value);
+      t.is((await openKey(cluster, 'k')).draft.form, 'read-only');
+      await t.throwsAsync(edit(cluster, 'k', String), { message: /read-only, because/ });
+      t.like(await cluster.entry('k'), { revision });
+    }
+    t.is(draftOf({ id: 2 ** 63 }, 'json').form, 'read-only');
+    t.is(draftOf([-1e21], 'json').form, 'read-only');
+    t.is(draftOf({ atMicroseconds: 1_700_000_000_000_000 }, 'json').form, 'json');
+    t.is(draftOf({ $balsa: 0.1 + 0.2 }, 'json').form, 'json');
+  },
+);
 
 test.serial('a draft with another type, a typo or a rounded number is not saved', async (t) => {
   const cluster = await open(t);
@@ -81,7 +90,7 @@ test.serial('an edited key stays attached to its lease', async (t) => {
   t.like(await cluster.entry('k'), { value: 2, leaseId: lease.id });
 });
 
-test.serial('a key with a TTL opens with its time left, and without a lease', async (t) => {
+test.serial('opening a key with a TTL shows the remaining time, and no lease', async (t) => {
   const cluster = await open(t);
   await cluster.set('k', 1, { ttlMs: 3_600_000 });
 
@@ -90,21 +99,24 @@ test.serial('a key with a TTL opens with its time left, and without a lease', as
   t.true(ttlMs <= 3_600_000);
 });
 
-test.serial('a save neither overwrites a concurrent write nor revives a key', async (t) => {
-  const cluster = await open(t);
-  const { revision } = await cluster.set('k', 1);
-  const order = { order: 'edit-key', key: 'k', revision, text: '2' } as const;
-  const overtaken = {
-    entry: (key: string) => cluster.entry(key).finally(() => cluster.set(key, 7)),
-    set: cluster.set.bind(cluster),
-  };
+test.serial(
+  'saving fails if the key was changed or deleted meanwhile, or belongs to a queue',
+  async (t) => {
+    const cluster = await open(t);
+    const { revision } = await cluster.set('k', 1);
+    const order = { order: 'edit-key', key: 'k', revision, text: '2' } as const;
+    const overtaken = {
+      entry: (key: string) => cluster.entry(key).finally(() => cluster.set(key, 7)),
+      set: cluster.set.bind(cluster),
+    };
 
-  await t.throwsAsync(saveKey(overtaken as Cluster, order), { message: /has changed/ });
-  t.is(await cluster.get('k'), 7);
-  await cluster.delete('k');
-  await t.throwsAsync(saveKey(cluster, order), { message: /no longer exists/ });
-  await t.throwsAsync(saveKey(cluster, { ...order, key: 'balsa-queue/starts/q' }), {
-    message: /part of a job queue/,
-  });
-  t.is(await cluster.count(), 0);
-});
+    await t.throwsAsync(saveKey(overtaken as Cluster, order), { message: /has changed/ });
+    t.is(await cluster.get('k'), 7);
+    await cluster.delete('k');
+    await t.throwsAsync(saveKey(cluster, order), { message: /no longer exists/ });
+    await t.throwsAsync(saveKey(cluster, { ...order, key: 'balsa-queue/starts/q' }), {
+      message: /part of a job queue/,
+    });
+    t.is(await cluster.count(), 0);
+  },
+);

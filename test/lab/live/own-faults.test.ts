@@ -1,4 +1,8 @@
-/** Tests that a dashboard undoes the faults that it injected, and leaves all others in place. */
+/**
+ * Tests that a closing dashboard undoes the faults that it injected, and leaves the application's
+ * faults in place. A local dashboard runs inside the application, while an attached one connects to
+ * it through the data directory's socket.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { optionError } from '../../../src/base/options/options.js';
 import { attach } from '../../../src/cli/running-cluster.js';
@@ -30,7 +34,7 @@ async function openControls(t: ExecutionContext, kind: (typeof kinds)[number]) {
 }
 
 for (const kind of kinds) {
-  test(`repeating a fault of the application does not make it the ${kind} dashboard’s`, async (t) => {
+  test(`the ${kind} dashboard does not undo a fault that the application had injected first`, async (t) => {
     const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
     await cluster.crash(one, { restart: false });
     await cluster.pause(other);
@@ -42,7 +46,7 @@ for (const kind of kinds) {
     t.deepEqual([statusOf(one).state, statusOf(other).state], ['down', 'paused']);
   });
 
-  test(`a fault that the application has replaced outlasts the ${kind} dashboard`, async (t) => {
+  test(`the ${kind} dashboard does not undo a fault that the application has since replaced with its own`, async (t) => {
     const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
     await give({ order: 'crash', node: one });
     await give({ order: 'disk', node: other, fault: 'slow' });
@@ -62,7 +66,7 @@ for (const kind of kinds) {
     t.is(cluster.hopMs, 2);
   });
 
-  test(`the ${kind} dashboard undoes faults in progress, for one viewer after another`, async (t) => {
+  test(`the ${kind} dashboard undoes faults that are still being injected, and can do so repeatedly`, async (t) => {
     const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
 
     for (let viewer = 0; viewer < 2; viewer += 1) {
@@ -79,7 +83,7 @@ for (const kind of kinds) {
     }
   });
 
-  test(`a pause that follows the application’s restart outlasts the ${kind} dashboard`, async (t) => {
+  test(`the ${kind} dashboard does not resume a node that the application has restarted and paused again`, async (t) => {
     const { cluster, controls, give, statusOf, one } = await openControls(t, kind);
     await give({ order: 'pause', node: one });
     await cluster.restart(one);
@@ -103,7 +107,7 @@ for (const kind of kinds) {
     await until(() => statusOf(other).diskFaults === undefined);
   });
 
-  test(`the ${kind} dashboard restarts a node that its full disk has stopped`, async (t) => {
+  test(`the ${kind} dashboard restarts a node that was stopped by its full-disk fault`, async (t) => {
     const { cluster, controls, give, statusOf, one } = await openControls(t, kind);
     await give({ order: 'disk', node: one, fault: 'full' });
     await cluster.set('k', 1);
@@ -115,7 +119,7 @@ for (const kind of kinds) {
   });
 }
 
-test('a fault on a node that has been removed does not keep the others active', async (t) => {
+test('a fault on a node that has since been removed does not prevent undoing the other faults', async (t) => {
   const { cluster, controls, give, statusOf, one, other } = await openControls(t, 'attached');
   await give({ order: 'pause', node: one });
   await cluster.removeNode(one);
@@ -127,7 +131,7 @@ test('a fault on a node that has been removed does not keep the others active', 
   t.deepEqual([statusOf(other).state, cluster.faults], ['running', []]);
 });
 
-test('a disk fault that waits for a paused node does not keep the dashboard open', async (t) => {
+test('undo() does not wait for a disk fault that is pending on a paused node, and heals it later', async (t) => {
   const { cluster, controls, give, statusOf, one } = await openControls(t, 'local');
   await cluster.pause(one);
   const giving = give({ order: 'disk', node: one, fault: 'slow' });
@@ -155,7 +159,7 @@ test('each of two dashboards undoes only its own faults on the same node', async
   t.deepEqual([statusOf(one).state, cluster.faults.length], ['running', 0]);
 });
 
-test('a host without the undo call, as in 0.7.0, undoes the faults all the same', async (t) => {
+test('faults are undone even if the host process lacks the undo call, as in 0.7.0', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await steadyCluster({ size: 3, threads: 0, dataDir });
   const connect = async () => {

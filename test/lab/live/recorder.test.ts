@@ -1,4 +1,7 @@
-// Real threads: the recorder reads the memory that they share.
+/**
+ * Tests `recordCluster()`, which turns the activity of a running cluster into the recording (a
+ * stream of events) that the dashboard displays.
+ */
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
@@ -82,40 +85,46 @@ test.serial(
   },
 );
 
-test.serial('in slow motion a recording shows each message on its way @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 2 });
-  await cluster.set('x', 0);
-  const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+test.serial(
+  'in slow motion, a recording shows each message while it is in flight @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 2 });
+    await cluster.set('x', 0);
+    const viewer = new Viewer();
+    using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
-  using _slow = cluster.slowMotion({ hopMs: 300 });
-  await cluster.set('x', 1);
-  const append = await viewer.finds('message', ({ text }) => text.endsWith('entries=[1]'));
-  await viewer.sees(({ hopMs }) => hopMs === 300);
+    using _slow = cluster.slowMotion({ hopMs: 300 });
+    await cluster.set('x', 1);
+    const append = await viewer.finds('message', ({ text }) => text.endsWith('entries=[1]'));
+    await viewer.sees(({ hopMs }) => hopMs === 300);
 
-  t.like(append, { type: 'AppendEntries', from: cluster.leaderId });
-  t.regex(append.text, /^term=1 prevLogIndex=\d+ .*entries=\[1\]$/);
-  // It was sent after the recording began, and before it was seen.
-  const sentAt = (append.until ?? 0) - 300;
-  t.true(sentAt >= 0 && sentAt < append.at + 1, `sent at ${sentAt}, seen at ${append.at}`);
-});
+    t.like(append, { type: 'AppendEntries', from: cluster.leaderId });
+    t.regex(append.text, /^term=1 prevLogIndex=\d+ .*entries=\[1\]$/);
+    // It was sent after the recording began, and before it was seen.
+    const sentAt = (append.until ?? 0) - 300;
+    t.true(sentAt >= 0 && sentAt < append.at + 1, `sent at ${sentAt}, seen at ${append.at}`);
+  },
+);
 
-test.serial('a fault of all links is recorded with the links of a new node @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 2 });
-  const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
-  cluster.link({ delayMs: 1 });
+test.serial(
+  'a fault on all links also covers the links of a node that is added later @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 2 });
+    const viewer = new Viewer();
+    using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+    cluster.link({ delayMs: 1 });
 
-  await cluster.addNode('spare', { learner: true });
-  const { faults } = await viewer.sees(({ logs }) => logs.has('spare'));
+    await cluster.addNode('spare', { learner: true });
+    const { faults } = await viewer.sees(({ logs }) => logs.has('spare'));
 
-  t.deepEqual(
-    [...faults.values()].map(({ links }) => links.length),
-    [6],
-  );
-});
+    t.deepEqual(
+      [...faults.values()].map(({ links }) => links.length),
+      [6],
+    );
+  },
+);
 
-test.serial('a recording shows how a disk fails @slow', async (t) => {
+test.serial('a disk fault appears in the recording until it is healed @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onEvents: viewer.watch });
@@ -132,7 +141,7 @@ test.serial('a recording shows how a disk fails @slow', async (t) => {
 });
 
 test.serial(
-  'who stops to recording leaves nothing behind, and the end of a cluster stops it',
+  'a recorder unsubscribes from the diagnostics channel when it is disposed or its cluster closes',
   async (t) => {
     const cluster = await steadyCluster({ size: 1 });
     const { start, asyncEnd } = tracingChannel('balsa:call');
@@ -150,58 +159,69 @@ test.serial(
   },
 );
 
-test.serial('a commit counts as one write, and the replay of a log as none', async (t) => {
-  await using cluster = await createCluster({ size: 1, threads: 0 });
-  const served = (): number => cluster.status().nodes[0].writesServed;
-  await cluster.set('first', 1);
-  await until(() => served() > 0 && cluster.status().nodes[0].pending === 0);
-  const before = served();
+test.serial(
+  'writesServed counts an atomic commit as one write, and does not count a log replay',
+  async (t) => {
+    await using cluster = await createCluster({ size: 1, threads: 0 });
+    const served = (): number => cluster.status().nodes[0].writesServed;
+    await cluster.set('first', 1);
+    await until(() => served() > 0 && cluster.status().nodes[0].pending === 0);
+    const before = served();
 
-  await cluster.set('a', 1, { once: 'a' });
-  await cluster.atomic().set('b', 1).set('c', 1).commit();
-  await Promise.all([cluster.set('d', 1), cluster.increment('n')]);
-  const { lastApplied } = await cluster.inspect('n1');
-  t.is(served() - before, 4);
-  await cluster.crash('n1', { restart: false });
-  await cluster.restart('n1');
-  await cluster.waitForApplied(lastApplied);
+    await cluster.set('a', 1, { once: 'a' });
+    await cluster.atomic().set('b', 1).set('c', 1).commit();
+    await Promise.all([cluster.set('d', 1), cluster.increment('n')]);
+    const { lastApplied } = await cluster.inspect('n1');
+    t.is(served() - before, 4);
+    await cluster.crash('n1', { restart: false });
+    await cluster.restart('n1');
+    await cluster.waitForApplied(lastApplied);
 
-  t.is(served(), 0);
-});
+    t.is(served(), 0);
+  },
+);
 
-test.serial('slow motion shows the timers, and the reason for a rejected vote @slow', async (t) => {
-  await using cluster = await createCluster({ electionTimeout: { minMs: 300, maxMs: 600 } });
-  await cluster.set('a', 1);
-  const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+test.serial(
+  'in slow motion, a recording shows election timers, and the reason for a rejected vote @slow',
+  async (t) => {
+    await using cluster = await createCluster({ electionTimeout: { minMs: 300, maxMs: 600 } });
+    await cluster.set('a', 1);
+    const viewer = new Viewer();
+    using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
-  const slow = cluster.slowMotion({ hopMs: 500 });
-  const { id, span } = await viewer.finds('timer', (timer) => timer.span !== null);
-  slow[Symbol.dispose]();
-  await viewer.sees(({ timers }) => [...timers.values()].every((timer) => timer.span === null));
-  cluster.partition({
-    kind: 'links',
-    links: cluster.nodes.filter((one) => one !== id).map((source) => ({ source, destination: id })),
-  });
-  const { text } = await viewer.finds('refusal', (refusal) => refusal.id !== id);
+    const slow = cluster.slowMotion({ hopMs: 500 });
+    const { id, span } = await viewer.finds('timer', (timer) => timer.span !== null);
+    slow[Symbol.dispose]();
+    await viewer.sees(({ timers }) => [...timers.values()].every((timer) => timer.span === null));
+    cluster.partition({
+      kind: 'links',
+      links: cluster.nodes
+        .filter((one) => one !== id)
+        .map((source) => ({ source, destination: id })),
+    });
+    const { text } = await viewer.finds('refusal', (refusal) => refusal.id !== id);
 
-  const slowness = 1 + (3 * 500) / (300 - cluster.options.heartbeatMs);
-  const timeoutMs = Math.round((span.to - span.from) / slowness);
-  t.true(timeoutMs >= 300 && timeoutMs <= 600, `${timeoutMs}`);
-  t.regex(text, /^n\d rejected n\d's (pre-)?vote request for term \d+: n\d/);
-});
+    const slowness = 1 + (3 * 500) / (300 - cluster.options.heartbeatMs);
+    const timeoutMs = Math.round((span.to - span.from) / slowness);
+    t.true(timeoutMs >= 300 && timeoutMs <= 600, `${timeoutMs}`);
+    t.regex(text, /^n\d rejected n\d's (pre-)?vote request for term \d+: n\d/);
+  },
+);
 
-test.serial('the moment of a won election shows its winner as the leader @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  const leader = await cluster.waitForLeader();
-  const next = cluster.nodes.find((id) => id !== leader);
-  const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+test.serial(
+  'the winner of an election is already shown as the leader at the time of the election event @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
+    const leader = await cluster.waitForLeader();
+    const next = cluster.nodes.find((id) => id !== leader);
+    const viewer = new Viewer();
+    using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
-  await cluster.transferLeadership(next);
-  const { at } = await viewer.finds('election', ({ id, step }) => id === next && step === 'won');
+    await cluster.transferLeadership(next);
+    const { at } = await viewer.finds('election', ({ id, step }) => id === next && step === 'won');
 
-  const projector = new Projector();
-  projector.add(viewer.events);
-  t.is(projector.sceneAt(at).nodes.get(next).role, 'leader');
-});
+    const projector = new Projector();
+    projector.add(viewer.events);
+    t.is(projector.sceneAt(at).nodes.get(next).role, 'leader');
+  },
+);

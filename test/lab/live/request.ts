@@ -1,4 +1,4 @@
-/** Requests with any header: `fetch` does not let a program choose `Host`. */
+/** Provides HTTP requests with arbitrary headers, because `fetch` does not allow setting `Host`. */
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 
 export interface Asked {
@@ -13,7 +13,7 @@ export interface Answered {
   readonly text: string;
 }
 
-/** Resolves when the headers are there. */
+/** Sends a request, and resolves when the response headers have arrived. */
 export function begin(
   url: string | URL,
   { body, ...options }: Asked = {},
@@ -32,7 +32,7 @@ export async function ask(url: string | URL, asked?: Asked): Promise<Answered> {
   return { status: response.statusCode, headers: response.headers, text };
 }
 
-/** The address of another path of the same page. */
+/** Returns the URL of another path on the same dashboard server. */
 export function pathOf(page: string, path: string): URL {
   const url = new URL(page);
   url.pathname = path;

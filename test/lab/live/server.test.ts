@@ -1,3 +1,7 @@
+/**
+ * Tests the dashboard's HTTP server, mainly its access control. Its URL contains a secret token,
+ * and the page sends commands by posting them to `/order`.
+ */
 import test, { type ExecutionContext } from 'ava';
 import type { Viewer } from '../../../src/lab/live/broadcaster.js';
 import { RequestGuard } from '../../../src/lab/live/request-guard.js';
@@ -8,7 +12,7 @@ import { type Asked, ask, begin, pathOf } from './request.js';
 const html =
   '<style>p {}</style><p>page</p><script type="application/json">{}</script><script>1</script>';
 
-/** A server without a cluster, and the orders that it has passed on. */
+/** Starts a server without a cluster, and collects the commands that it receives. */
 async function serve(t: ExecutionContext, parts: Partial<ServerParts> = {}) {
   const orders: unknown[] = [];
   const server = await PageServer.open({
@@ -25,7 +29,7 @@ async function serve(t: ExecutionContext, parts: Partial<ServerParts> = {}) {
   return { server, orders, url: server.url, order: pathOf(server.url, '/order') };
 }
 
-test('the page and its orders are for who has the address', async (t) => {
+test('a request with the token can load the page and send a command', async (t) => {
   const { url, order, orders } = await serve(t);
 
   const page = await ask(url);
@@ -36,7 +40,7 @@ test('the page and its orders are for who has the address', async (t) => {
   t.deepEqual(orders, [{ order: 'check' }]);
 });
 
-test('no other site can give an order, whatever it sends', async (t) => {
+test('a command with a missing or wrong token, a foreign Host or a foreign Origin is rejected with 403', async (t) => {
   const { order, orders } = await serve(t);
   const { host } = order;
   const [noToken, wrongToken] = [new URL(order), new URL(order)];
@@ -61,7 +65,7 @@ test('no other site can give an order, whatever it sends', async (t) => {
   t.deepEqual(orders, []);
 });
 
-test('the page itself may give orders, under both names of this machine', async (t) => {
+test('same-origin commands are accepted under both 127.0.0.1 and localhost', async (t) => {
   const { order, orders } = await serve(t);
 
   for (const host of [order.host, `localhost:${order.port}`]) {
@@ -89,7 +93,7 @@ test('other paths, other methods and oversized bodies are rejected', async (t) =
   t.deepEqual(orders, []);
 });
 
-test('a browser runs only the script of the page, and does not pass the address on', async (t) => {
+test("the response headers allow only the page's own script, and forbid framing and sending a referrer", async (t) => {
   const { url } = await serve(t);
 
   const { headers } = await ask(url);
@@ -103,7 +107,7 @@ test('a browser runs only the script of the page, and does not pass the address 
   t.is(headers['access-control-allow-origin'], undefined);
 });
 
-test('a reader that is too slow is disconnected, and its recording stops @slow', async (t) => {
+test('a viewer that reads the event stream too slowly is disconnected and unsubscribed @slow', async (t) => {
   let viewer: Viewer | undefined;
   let ends = 0;
   const end = (): void => {
@@ -129,7 +133,7 @@ test('a reader that is too slow is disconnected, and its recording stops @slow',
   t.is(ends, 1);
 });
 
-test('a port that is in use is named', async (t) => {
+test('opening a port that is in use fails with an error that names the port', async (t) => {
   const { order } = await serve(t);
   const port = Number(order.port);
 

@@ -1,9 +1,10 @@
-/** A cluster that keeps its leader, however busy the machine is. */
+/** Provides a cluster whose leader stays the same, however busy the machine is. */
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
 
 /**
- * Resolves when a node leads and all logs are equal. No election timeout passes during a test. If
- * the leader crashes while the logs are equal, another node takes over without one.
+ * Resolves once there is a leader and all logs are equal. The election timeout is longer than any
+ * test. If the leader crashes while the logs are equal, another node takes over without waiting for
+ * that timeout.
  */
 export async function steadyCluster(options: ClusterOptions): Promise<Cluster> {
   const timeoutMs = 60_000;

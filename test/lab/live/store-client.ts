@@ -1,10 +1,10 @@
-/** Asks the server of a page about its store, as the page does. */
+/** Provides a client that queries the dashboard's server about the store, as the page does. */
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
 import type { Part, StoreQueries, StoreResponses } from '../../../src/lab/recording/store-view.js';
 import { ask, pathOf } from './request.js';
 
 export interface StoreClient {
-  /** Rejects with the reason if there is no answer. */
+  /** Sends a query, and rejects with the server's reason if it fails. */
   ask<Name extends Part>(part: Name, question: StoreQueries[Name]): Promise<StoreResponses[Name]>;
   order(order: Order): Promise<OrderResult>;
 }

@@ -1,4 +1,7 @@
-/** What the server of the page answers about the data of a store, and its orders that change it. */
+/**
+ * Tests the server side of the dashboard's store view: the queries for keys, locks, queues and
+ * caches, and the commands that change them.
+ */
 import { once } from 'node:events';
 import { openCache } from '../../../src/features/cache/index.js';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -32,10 +35,10 @@ async function allKeys(page: StoreClient, prefix: string): Promise<string[]> {
 }
 
 test.serial(
-  'prefixes, once records and queues add up to the bytes of the store @slow',
+  'the sizes shown for prefixes, idempotency records and queues add up to the size of the store @slow',
   async (t) => {
     const { cluster, page } = await open(t);
-    // More than one turn looks at.
+    // More keys than the server scans in one batch.
     await cluster.setMany(numbered(4_500, (at) => `user/${at}/name`));
     await cluster.set('sess:1', 'x'.repeat(9_000), { ttlMs: 3_600_000 });
     await cluster.set('plain', 1, { once: 'first' });
@@ -65,24 +68,27 @@ test.serial(
   },
 );
 
-test.serial('pages have each key of a prefix once, and none of balsa itself', async (t) => {
-  const { cluster, page } = await open(t);
-  const own = ['', 'a', ...numbered(60, (at) => `ü/${at}`).map(([key]) => key), '\udcff'];
-  await cluster.setMany(own.map((key) => [key, 1]));
-  await cluster.set('a', 2, { once: 'pay/1' });
-  await openQueue(cluster, 'mails').add(1);
-  await openQueue(cluster, 'mails').pause();
+test.serial(
+  "paging through a prefix returns each key once, and hides balsa's internal keys",
+  async (t) => {
+    const { cluster, page } = await open(t);
+    const own = ['', 'a', ...numbered(60, (at) => `ü/${at}`).map(([key]) => key), '\udcff'];
+    await cluster.setMany(own.map((key) => [key, 1]));
+    await cluster.set('a', 2, { once: 'pay/1' });
+    await openQueue(cluster, 'mails').add(1);
+    await openQueue(cluster, 'mails').pause();
 
-  const { rows } = await page.ask('prefixes', { prefix: '' });
-  const { prefix } = rows.find(({ kind }) => kind === 'once');
-  const records = await page.ask('keys', { prefix });
+    const { rows } = await page.ask('prefixes', { prefix: '' });
+    const { prefix } = rows.find(({ kind }) => kind === 'once');
+    const records = await page.ask('keys', { prefix });
 
-  t.deepEqual(await allKeys(page, ''), own.toSorted());
-  t.is((await allKeys(page, 'ü/1')).length, 11);
-  t.deepEqual(await allKeys(page, 'none'), []);
-  t.like(records.rows, [{ kind: 'once', label: 'pay/1' }]);
-  t.false((await page.order({ order: 'delete-key', key: records.rows[0].key })).isDone);
-});
+    t.deepEqual(await allKeys(page, ''), own.toSorted());
+    t.is((await allKeys(page, 'ü/1')).length, 11);
+    t.deepEqual(await allKeys(page, 'none'), []);
+    t.like(records.rows, [{ kind: 'once', label: 'pay/1' }]);
+    t.false((await page.order({ order: 'delete-key', key: records.rows[0].key })).isDone);
+  },
+);
 
 test.serial('a key is shown with its value, its size and its TTL', async (t) => {
   const { cluster, page } = await open(t);
@@ -100,54 +106,60 @@ test.serial('a key is shown with its value, its size and its TTL', async (t) => 
   t.is((await page.ask('value', { key: 'b' })).length, 100_001);
 });
 
-test.serial('a lock is broken only while the holder that was shown has it', async (t) => {
-  const { cluster, page } = await open(t);
-  await cluster.lock('a');
-  const first = await cluster.lock('b');
-  const second = cluster.lock('b');
-  await until(async () => (await cluster.locks())[1].waiters === 1);
+test.serial(
+  'break-lock releases a lock only if it still has the holder that was shown',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    await cluster.lock('a');
+    const first = await cluster.lock('b');
+    const second = cluster.lock('b');
+    await until(async () => (await cluster.locks())[1].waiters === 1);
 
-  const { rows, count } = await page.ask('locks', { prefix: '' });
-  const order = { order: 'break-lock', name: 'b', token: rows[0].token } as const;
-  t.true((await page.order(order)).isDone);
-  const held = await second;
+    const { rows, count } = await page.ask('locks', { prefix: '' });
+    const order = { order: 'break-lock', name: 'b', token: rows[0].token } as const;
+    t.true((await page.order(order)).isDone);
+    const held = await second;
 
-  const holder = `${process.pid} this application`;
-  t.like(rows, [{ name: 'b', holder, waiters: 1, waiting: [holder] }, { name: 'a' }]);
-  t.is(count, 2);
-  await until(() => first.signal.aborted);
-  t.like(await page.order(order), { isDone: false });
-  t.false(held.signal.aborted);
-  t.is((await page.ask('locks', { prefix: 'a' })).count, 1);
-});
-
-test.serial('failed jobs are listed with their errors, retried and removed', async (t) => {
-  const { cluster, page } = await open(t);
-  const queue = openQueue(cluster, 'mails');
-  await queue.addMany([{ to: 'a' }, { to: 'b' }], { attemptsMax: 1 });
-  const worker = queue.work(() => Promise.reject(new RangeError('no mailbox')));
-  await once(worker, 'failed');
-  await until(async () => (await queue.counts()).failed === 2);
-  await worker.close();
-
-  const { rows } = await page.ask('jobs', { queue: 'mails', state: 'failed' });
-  const [a, b] = rows.map(({ id }) => ({ queue: 'mails', id }));
-  t.true((await page.order({ order: 'retry-job', ...a })).isDone);
-  // It waits now, so the person has not seen what would be removed.
-  t.false((await page.order({ order: 'remove-job', ...a, state: 'failed' })).isDone);
-  t.true((await page.order({ order: 'remove-job', ...b, state: 'failed' })).isDone);
-  const [key] = await allKeys(page, 'balsa-queue/v1/mails/waiting/');
-  t.false((await page.order({ order: 'delete-key', key })).isDone);
-  // No worker would hear that the pause is over.
-  await queue.pause();
-  t.false((await page.order({ order: 'delete-key', key: 'balsa-queue/rules/mails' })).isDone);
-
-  t.like(rows, [{ preview: "{ to: 'a' }", error: 'RangeError: no mailbox', attempts: 1 }]);
-  t.like((await page.ask('queues', {})).rows, [{ name: 'mails', waiting: 1, failed: 0 }]);
-});
+    const holder = `${process.pid} this application`;
+    t.like(rows, [{ name: 'b', holder, waiters: 1, waiting: [holder] }, { name: 'a' }]);
+    t.is(count, 2);
+    await until(() => first.signal.aborted);
+    t.like(await page.order(order), { isDone: false });
+    t.false(held.signal.aborted);
+    t.is((await page.ask('locks', { prefix: 'a' })).count, 1);
+  },
+);
 
 test.serial(
-  'a cache is shown as its program sees it, and its keys stay out of the way',
+  'failed jobs are listed with their errors, and can be retried or removed',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    const queue = openQueue(cluster, 'mails');
+    await queue.addMany([{ to: 'a' }, { to: 'b' }], { attemptsMax: 1 });
+    const worker = queue.work(() => Promise.reject(new RangeError('no mailbox')));
+    await once(worker, 'failed');
+    await until(async () => (await queue.counts()).failed === 2);
+    await worker.close();
+
+    const { rows } = await page.ask('jobs', { queue: 'mails', state: 'failed' });
+    const [a, b] = rows.map(({ id }) => ({ queue: 'mails', id }));
+    t.true((await page.order({ order: 'retry-job', ...a })).isDone);
+    // The job is waiting now, so a removal based on its earlier state must fail.
+    t.false((await page.order({ order: 'remove-job', ...a, state: 'failed' })).isDone);
+    t.true((await page.order({ order: 'remove-job', ...b, state: 'failed' })).isDone);
+    const [key] = await allKeys(page, 'balsa-queue/v1/mails/waiting/');
+    t.false((await page.order({ order: 'delete-key', key })).isDone);
+    // Deleting this key would end the pause without notifying any worker.
+    await queue.pause();
+    t.false((await page.order({ order: 'delete-key', key: 'balsa-queue/rules/mails' })).isDone);
+
+    t.like(rows, [{ preview: "{ to: 'a' }", error: 'RangeError: no mailbox', attempts: 1 }]);
+    t.like((await page.ask('queues', {})).rows, [{ name: 'mails', waiting: 1, failed: 0 }]);
+  },
+);
+
+test.serial(
+  'a cache is shown with its statistics and can be cleared, and its keys are hidden from the key list',
   async (t) => {
     const { cluster, page } = await open(t);
     const cache = openCache(cluster, 'a/b', { bytesMax: 2 ** 20 });
@@ -170,76 +182,83 @@ test.serial(
   },
 );
 
-test.serial('a queue shows its workers, limits, progress and results, and obeys', async (t) => {
-  const { cluster, page } = await open(t);
-  const queue = openQueue(cluster, 'q');
-  const order = async (name: string, more = {}) =>
-    (await page.order({ order: name, queue: 'q', ...more })).text;
-  const jobs = async (state: string) =>
-    (await page.ask('jobs', { queue: 'q', state, reverse: true })).rows;
-  await queue.setLimits({ activeMax: 1 });
-  for (const id of ['f1', 'f2', 'done', 'runs'])
-    await queue.add(id, { id, attemptsMax: 1, keepMs: 3_600_000 });
-  await using _ = queue.work(async (job) => {
-    if (job.id.startsWith('f')) throw new Error(job.id);
-    if (job.id === 'runs') await job.progress({ rows: 7 }).then(() => once(job.signal, 'abort'));
-    return 'a.csv';
-  });
-  await until(async () => (await queue.job('runs')).progress);
+test.serial(
+  'a queue shows its workers, limits, progress and results, and supports pause, resume, retry and cancel',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    const queue = openQueue(cluster, 'q');
+    const order = async (name: string, more = {}) =>
+      (await page.order({ order: name, queue: 'q', ...more })).text;
+    const jobs = async (state: string) =>
+      (await page.ask('jobs', { queue: 'q', state, reverse: true })).rows;
+    await queue.setLimits({ activeMax: 1 });
+    for (const id of ['f1', 'f2', 'done', 'runs'])
+      await queue.add(id, { id, attemptsMax: 1, keepMs: 3_600_000 });
+    await using _ = queue.work(async (job) => {
+      if (job.id.startsWith('f')) throw new Error(job.id);
+      if (job.id === 'runs') await job.progress({ rows: 7 }).then(() => once(job.signal, 'abort'));
+      return 'a.csv';
+    });
+    await until(async () => (await queue.job('runs')).progress);
 
-  t.like(await jobs('failed'), [{ id: 'f2' }, { id: 'f1' }]);
-  t.like(await jobs('completed'), [{ id: 'done', result: { preview: "'a.csv'" } }]);
-  t.like(await jobs('active'), [{ id: 'runs', progress: { preview: '{ rows: 7 }' } }]);
-  t.like((await page.ask('workers', { queue: 'q' })).rows, [{ pid: process.pid, active: 1 }]);
-  t.regex(await order('pause-queue'), /was paused/);
-  t.is(await order('retry-failed'), 'Retried 2 jobs.');
-  t.is(await order('retry-failed'), 'There are no failed jobs to retry.');
-  t.is(await order('cancel-job', { id: 'runs' }), 'The job was cancelled.');
-  t.is(
-    await order('cancel-job', { id: 'done' }),
-    "Cannot cancel job 'done', because it has already finished or been removed.",
-  );
-  t.like((await page.ask('queues', {})).rows, [
-    {
-      waiting: 2,
-      active: 0,
-      completedTotal: 1,
-      workers: 1,
-      isPaused: true,
-      limits: { activeMax: 1 },
-    },
-  ]);
-  await order('resume-queue');
-  await until(async () => (await queue.counts()).failed === 2);
-});
+    t.like(await jobs('failed'), [{ id: 'f2' }, { id: 'f1' }]);
+    t.like(await jobs('completed'), [{ id: 'done', result: { preview: "'a.csv'" } }]);
+    t.like(await jobs('active'), [{ id: 'runs', progress: { preview: '{ rows: 7 }' } }]);
+    t.like((await page.ask('workers', { queue: 'q' })).rows, [{ pid: process.pid, active: 1 }]);
+    t.regex(await order('pause-queue'), /was paused/);
+    t.is(await order('retry-failed'), 'Retried 2 jobs.');
+    t.is(await order('retry-failed'), 'There are no failed jobs to retry.');
+    t.is(await order('cancel-job', { id: 'runs' }), 'The job was cancelled.');
+    t.is(
+      await order('cancel-job', { id: 'done' }),
+      "Cannot cancel job 'done', because it has already finished or been removed.",
+    );
+    t.like((await page.ask('queues', {})).rows, [
+      {
+        waiting: 2,
+        active: 0,
+        completedTotal: 1,
+        workers: 1,
+        isPaused: true,
+        limits: { activeMax: 1 },
+      },
+    ]);
+    await order('resume-queue');
+    await until(async () => (await queue.counts()).failed === 2);
+  },
+);
 
-test.serial('the schedules of several queues come in pages, with their last times', async (t) => {
-  const { cluster, page } = await open(t);
-  const queues = ['a', 'none', 'b/c'];
-  const expected = ['a', 'b/c'].flatMap((queue) =>
-    [...'0123456789/'].sort().map((name) => [queue, name]),
-  );
-  for (const [queue, name] of expected) await openQueue(cluster, queue).schedule(name, '0 3 1 1 *');
-  await openQueue(cluster, 'b/c').schedule('9', '* * * * * *');
-  const worker = openQueue(cluster, 'b/c').work(() => {});
-  const [{ addedAt: dueAt }] = await once(worker, 'completed');
-  await worker.close();
+test.serial(
+  'schedules of several queues are listed in pages, with their last and next run times',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    const queues = ['a', 'none', 'b/c'];
+    const expected = ['a', 'b/c'].flatMap((queue) =>
+      [...'0123456789/'].sort().map((name) => [queue, name]),
+    );
+    for (const [queue, name] of expected)
+      await openQueue(cluster, queue).schedule(name, '0 3 1 1 *');
+    await openQueue(cluster, 'b/c').schedule('9', '* * * * * *');
+    const worker = openQueue(cluster, 'b/c').work(() => {});
+    const [{ addedAt: dueAt }] = await once(worker, 'completed');
+    await worker.close();
 
-  const seen = [];
-  let from: string | undefined;
-  do {
-    const { rows, next } = await page.ask('schedules', { queues, from });
-    seen.push(...rows);
-    from = next;
-  } while (from !== undefined);
+    const seen = [];
+    let from: string | undefined;
+    do {
+      const { rows, next } = await page.ask('schedules', { queues, from });
+      seen.push(...rows);
+      from = next;
+    } while (from !== undefined);
 
-  t.deepEqual(
-    seen.map(({ queue, name }) => [queue, name]),
-    expected,
-  );
-  t.is(seen[0].lastAt, undefined);
-  t.true(seen.at(-1).lastAt >= dueAt && seen.at(-1).nextAt === seen.at(-1).lastAt + 1_000);
-});
+    t.deepEqual(
+      seen.map(({ queue, name }) => [queue, name]),
+      expected,
+    );
+    t.is(seen[0].lastAt, undefined);
+    t.true(seen.at(-1).lastAt >= dueAt && seen.at(-1).nextAt === seen.at(-1).lastAt + 1_000);
+  },
+);
 
 test.serial('with write access, a page can change data but cannot inject a fault', async (t) => {
   const { cluster } = await open(t);
@@ -253,7 +272,7 @@ test.serial('with write access, a page can change data but cannot inject a fault
   t.like(await page.order({ order: 'delete-key', key: 'k' }), { isDone: true });
 });
 
-test('the growth of a counter is that of the last minute, and begins anew after a reset', (t) => {
+test("Growth reports a counter's increase over about the last minute, and starts over after a reset", (t) => {
   const growth = new Growth();
   const samples = [
     [0, 10],
@@ -305,7 +324,7 @@ test.serial('an invalid query is rejected with the reason', async (t) => {
   await t.throwsAsync(page.ask('jobs', { queue: 'a', state: 'x' }), { message: /state/ });
 });
 
-soak('keys with any bytes are listed, read and deleted', async (t) => {
+soak('keys with special characters or raw bytes can be listed, read and deleted', async (t) => {
   const { cluster, page } = await open(t);
   const keys = ['', '\0', 'a\x1e*=', '[a]{"b":\n}', '%2F?#', '💩', Uint8Array.of(0xac, 0xed, 0, 5)];
   for (const key of keys) await cluster.set(key, Uint8Array.of(0, 255));
@@ -319,21 +338,24 @@ soak('keys with any bytes are listed, read and deleted', async (t) => {
   t.deepEqual([rows.length, await cluster.count()], [keys.length, 0]);
 });
 
-soak('queues come in pages, whatever their names', async (t) => {
-  const { cluster, page } = await open(t);
-  const names = [...numbered(20, (at) => `q${at}`).map(([name]) => name), 'q/1', 'q%', 'q1-'];
-  for (const name of names) await openQueue(cluster, name).add(1);
+soak(
+  'paging through queues returns each one once, even if its name contains special characters',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    const names = [...numbered(20, (at) => `q${at}`).map(([name]) => name), 'q/1', 'q%', 'q1-'];
+    for (const name of names) await openQueue(cluster, name).add(1);
 
-  const seen: string[] = [];
-  let from: string | undefined;
-  do {
-    const { rows, next } = await page.ask('queues', { from });
-    seen.push(...rows.map(({ name }) => name));
-    from = next;
-  } while (from !== undefined);
+    const seen: string[] = [];
+    let from: string | undefined;
+    do {
+      const { rows, next } = await page.ask('queues', { from });
+      seen.push(...rows.map(({ name }) => name));
+      from = next;
+    } while (from !== undefined);
 
-  t.deepEqual(seen.toSorted(), names.toSorted());
-});
+    t.deepEqual(seen.toSorted(), names.toSorted());
+  },
+);
 
 soak('a full store is shown as full, and a key can still be deleted', async (t) => {
   const { cluster, page } = await open(t, { storeBytesMax: 2 ** 20 });

@@ -1,4 +1,7 @@
-/** Somebody who watches a recording and waits for something to be seen. */
+/**
+ * Provides a subscriber to the dashboard's recording that can wait for a matching event or scene
+ * (the cluster's state at one moment).
+ */
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
 
@@ -15,7 +18,7 @@ export class Viewer {
     this.#onEvents();
   };
 
-  /** Resolves to the first event like this, even if no scene shows it any longer. */
+  /** Resolves to the first matching event, even if the current scene no longer shows it. */
   async finds<Kind extends RecordedEvent['kind']>(
     kind: Kind,
     isWanted: (event: RecordedEvent & { kind: Kind }) => boolean,
@@ -29,7 +32,7 @@ export class Viewer {
     }
   }
 
-  /** Resolves to the last scene once it is like this. */
+  /** Resolves to the latest scene as soon as it matches. */
   async sees(isSeen: (scene: Scene) => boolean): Promise<Scene> {
     for (;;) {
       const scene = this.#projector.sceneAt(this.#projector.endsAt);

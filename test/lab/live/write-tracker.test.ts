@@ -1,4 +1,7 @@
-/** Tests that the recording names the log entry of each write that is made in the console. */
+/**
+ * Tests that the dashboard identifies the Raft log entry of each write that is typed into its
+ * console.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
 import { Controls } from '../../../src/lab/live/controls.js';
@@ -21,7 +24,7 @@ async function openConsole(t: ExecutionContext) {
   return { cluster, viewer, run };
 }
 
-test('a write is found in an entry that it shares with other commands', async (t) => {
+test('a write is located in a log entry that batches it with other commands', async (t) => {
   const { cluster, viewer, run } = await openConsole(t);
 
   for (const line of ['set é 1', 'increment é', 'delete é']) {
@@ -37,7 +40,7 @@ test('a write is found in an entry that it shares with other commands', async (t
   }
 });
 
-test('a rejected write is not taken for an earlier write of its key', async (t) => {
+test('a rejected write is shown as failed, and is not matched with an earlier write to the same key', async (t) => {
   const { cluster, viewer, run } = await openConsole(t);
   const follower = cluster.nodes.find((id) => id !== cluster.leaderId);
   await cluster.crash(follower, { restart: false });

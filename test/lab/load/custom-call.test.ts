@@ -1,8 +1,12 @@
+/**
+ * Tests the load generator's `customCall` option, which replaces the built-in reads and writes with
+ * the user's own function.
+ */
 import test from 'ava';
 import { runLoad } from '../../../src/lab/load/load.js';
 import { Windows } from '../../../src/lab/load/windows.js';
 
-test('the value of a custom call stays the same while the call waits', async (t) => {
+test('the value passed to a custom call is not overwritten while the call is pending', async (t) => {
   const customCall = async (_: string, value: Uint8Array) => {
     const before = await Promise.resolve(value.slice());
     t.deepEqual(value, before);
@@ -11,7 +15,7 @@ test('the value of a custom call stays the same while the call waits', async (t)
   await runLoad({ store: undefined, customCall, calls: 4 });
 });
 
-test('a custom call may reject with a value that has no text', async (t) => {
+test('a custom call that rejects with an object without toString() is still reported', async (t) => {
   const customCall = () => Promise.reject(Object.assign(Object.create(null), { why: 'sold' }));
 
   const { errors } = await runLoad({ store: undefined, customCall, calls: 1 });
@@ -19,7 +23,7 @@ test('a custom call may reject with a value that has no text', async (t) => {
   t.regex(Object.keys(errors).join(), /sold/);
 });
 
-test('one call in four seconds is not rounded to no call', async (t) => {
+test('one call in four seconds is reported as 0.25 calls per second instead of being rounded to 0', async (t) => {
   const report = await runLoad({ store: undefined, customCall: async () => {}, calls: 1 });
   const windows = new Windows(async () => [{ ...report, seconds: 4 }]);
 

@@ -1,3 +1,7 @@
+/**
+ * Tests how the load generator measures downtime, which is the longest period in which writes were
+ * attempted but none succeeded.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { Prng } from '../../../src/base/prng.js';
@@ -29,7 +33,7 @@ function gapsOf(writes: readonly Write[]) {
   return gaps.finish(endMs);
 }
 
-/** Steps through each millisecond, with the writes of all clients in view. */
+/** Computes the downtime by examining the writes of all clients at every millisecond. */
 function model(writes: readonly Write[]): Downtime | undefined {
   let ms = 0;
   let downSinceMs: number | undefined;
@@ -46,7 +50,7 @@ function model(writes: readonly Write[]): Downtime | undefined {
   return writes.length === 0 ? undefined : { ms, isLowerBound: downSinceMs !== undefined };
 }
 
-test('the downtime of generated histories of several clients matches a model', (t) => {
+test('downtimeOf() agrees with a simple model on random writes from several clients', (t) => {
   const write = fc.record<Write>({
     startMs: fc.nat(endMs - 10),
     takesMs: fc.integer({ min: 1, max: 20 }),
@@ -62,7 +66,7 @@ test('the downtime of generated histories of several clients matches a model', (
   );
 });
 
-test('the record of write gaps does not grow with the throughput', (t) => {
+test('WriteGaps merges consecutive writes, so its size does not grow with the throughput', (t) => {
   const gaps = new WriteGaps();
 
   for (let call = 0; call < 2_000; call += 1) {

@@ -1,3 +1,10 @@
+/**
+ * Tests the benchmark's load generator (`runLoad()`), and the check of its writes afterwards
+ * (`verifyLoad()`).
+ *
+ * A closed loop keeps a fixed number of calls in flight, while an open loop starts calls at a fixed
+ * rate. A ghost is a write that was rejected but stored anyway.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { clientsOnPool, type LoadPool } from '../../../src/lab/load/clients.js';
@@ -27,7 +34,7 @@ function start(cluster: FakeCluster, options: Options): Watched<LoadReport> {
   return watch(runLoad({ store, clock, prng: new Prng(1), seconds: 0.1, ...options }));
 }
 
-/** A millisecond a round: a call takes one. */
+/** Advances time by one millisecond per round of messages. A call takes one round. */
 async function pass(cluster: FakeCluster, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 1) {
     cluster.clock.advance(1);
@@ -79,7 +86,7 @@ test('a closed loop keeps the configured number of calls in flight, and counts a
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('without a Prng every key is written in turn, until all calls are made', async (t) => {
+test('without a random number generator, keys are written in round-robin order until the call count is reached', async (t) => {
   await using cluster = new FakeCluster();
   const { client: store, clock } = cluster;
 
@@ -91,7 +98,7 @@ test('without a Prng every key is written in turn, until all calls are made', as
   t.deepEqual([...writeRecord.lastSerials], [21, 22, 23, 24, 25, 16, 17, 18, 19, 20]);
 });
 
-test('reads and writes are mixed as asked @slow', async (t) => {
+test('the share of reads matches readRatio @slow', async (t) => {
   await using cluster = new FakeCluster();
 
   const { operations, writeRecord } = await finish(
@@ -103,7 +110,7 @@ test('reads and writes are mixed as asked @slow', async (t) => {
   t.true(share > 0.22 && share < 0.28, `${share} of reads`);
 });
 
-test('every key gets its share of writes, and every value has its length', async (t) => {
+test('every key is written, and values have the size set by valueBytes', async (t) => {
   await using cluster = new FakeCluster();
 
   const load = start(cluster, { outstanding: 64, keys: 50, valueBytes: 33, keyPrefix: 'k/' });
@@ -115,7 +122,7 @@ test('every key gets its share of writes, and every value has its length', async
   t.is((value.value as Uint8Array).length, 33);
 });
 
-test('a closed loop counts a stall once for each call that it held up', async (t) => {
+test('a closed loop records a stall only for the calls that were in flight during it', async (t) => {
   await using cluster = new FakeCluster();
   const load = start(cluster, { outstanding: 4 });
   await pass(cluster, 10);
@@ -131,7 +138,7 @@ test('a closed loop counts a stall once for each call that it held up', async (t
   );
 });
 
-test('an open loop makes calls at its rate', async (t) => {
+test('an open loop starts calls at the configured rate', async (t) => {
   await using cluster = new FakeCluster();
 
   const report = await finish(cluster, start(cluster, { rate: 5_000, outstanding: 100 }));
@@ -139,7 +146,7 @@ test('an open loop makes calls at its rate', async (t) => {
   t.true(Math.abs(report.operations - 500) < 20, `${report.operations} operations`);
 });
 
-test('an open loop counts latency from when a call should have been made', async (t) => {
+test('an open loop measures latency from the time at which a call was due', async (t) => {
   await using cluster = new FakeCluster();
   const load = start(cluster, { rate: 1_000, outstanding: 4 });
   await pass(cluster, 10);
@@ -155,7 +162,7 @@ test('an open loop counts latency from when a call should have been made', async
   t.true(operations >= 95, `${operations} operations`);
 });
 
-/** Runs a load whose nodes stand still from its start until long after its time is up. */
+/** Runs a load while all nodes are paused, until long after its duration has passed. */
 async function stalled(cluster: FakeCluster, options: Options): Promise<LoadReport> {
   for (const node of cluster.nodes) node.isPaused = true;
   const load = start(cluster, options);
@@ -175,7 +182,7 @@ test('a load that gets no response within its duration runs until the responses 
 });
 
 for (const rate of [1_000, 1_000_000]) {
-  test(`an open loop of ${rate} a second counts the calls that it could not make`, async (t) => {
+  test(`a stalled open loop of ${rate} calls per second records latency for the calls that it could not start`, async (t) => {
     await using cluster = new FakeCluster();
 
     const { operations, latencies } = await stalled(cluster, { rate, outstanding: 4 });
@@ -196,7 +203,7 @@ test('the pause between the calls of a slow open loop does not count as latency'
   t.true(summarizeLatencies([latencies]).max <= 2_000);
 });
 
-test('without slack, an open loop counts the delay of its own timer', async (t) => {
+test('with slackMs: 0, an open loop includes the delay of its own timer in the latency', async (t) => {
   const p90Of = async (options: Options): Promise<number> => {
     await using cluster = new FakeCluster();
     const { latencies } = await finish(cluster, start(cluster, { rate: 2_000, ...options }));
@@ -206,7 +213,7 @@ test('without slack, an open loop counts the delay of its own timer', async (t) 
   t.is((await p90Of({ slackMs: 0 })) - (await p90Of({})), 500);
 });
 
-test('a load draws from all keys, also if there are more than it draws in advance @slow', async (t) => {
+test('a load uses nearly all of 100,000 keys, although it precomputes fewer random keys than that @slow', async (t) => {
   const names = new Set<unknown>();
   const store = { get: async (name: unknown) => void names.add(name) } as LoadOptions['store'];
 
@@ -215,7 +222,7 @@ test('a load draws from all keys, also if there are more than it draws in advanc
   t.true(names.size > 90_000, `${names.size} keys`);
 });
 
-test('failures are counted by code, and the load goes on', async (t) => {
+test('a load continues when some responses are lost, and verifies without lost or ghost writes', async (t) => {
   await using cluster = new FakeCluster({ client: { requestTimeoutMs: 20 } });
   let writes = 0;
   cluster.reaction = () => {
@@ -231,7 +238,7 @@ test('failures are counted by code, and the load goes on', async (t) => {
   t.like(await verify(cluster, report), { acknowledged, lost: 0, ghosts: 0, samples: [] });
 });
 
-test('writes with an unknown outcome may be there or not', async (t) => {
+test('verifyLoad() does not report writes with an unknown outcome as lost or as ghosts', async (t) => {
   await using cluster = new FakeCluster({ client: { requestTimeoutMs: 20 } });
   let writes = 0;
   cluster.reaction = () => {
@@ -247,7 +254,7 @@ test('writes with an unknown outcome may be there or not', async (t) => {
   t.like(await verify(cluster, report), { lost: 0, ghosts: 0 });
 });
 
-test('a lost write is found', async (t) => {
+test('verifyLoad() reports a deleted key and a stale value as lost writes', async (t) => {
   await using cluster = new FakeCluster();
   const report = await finish(cluster, start(cluster, { outstanding: 4, keys: 5 }));
   const old = watch(cluster.client.get('key3'));
@@ -267,7 +274,7 @@ test('a lost write is found', async (t) => {
   });
 });
 
-test('acknowledgements may come in another order than the writes were applied in', (t) => {
+test('the write record keeps the latest write to a key even if acknowledgments arrive out of order', (t) => {
   const writeRecord = emptyWriteRecord(1, 'key', 1);
 
   acknowledge(writeRecord, 0, 3, 20);
@@ -278,7 +285,7 @@ test('acknowledgements may come in another order than the writes were applied in
   t.deepEqual([indexes[0], firstSerials[0], lastSerials[0], acknowledged], [20, 2, 3, 3]);
 });
 
-test('a rejected write that is there is found', async (t) => {
+test('verifyLoad() reports a rejected write that was stored as a ghost', async (t) => {
   await using cluster = new FakeCluster();
   const report = await finish(cluster, start(cluster, { outstanding: 4, keys: 2 }));
   const [serial = 0] = report.writeRecord.lastSerials;
@@ -288,7 +295,7 @@ test('a rejected write that is there is found', async (t) => {
   t.like(await verify(cluster, report), { ghosts: 1, lost: 0, samples: ['key0'] });
 });
 
-test('loads that write the same keys at the same time are verified together', async (t) => {
+test('concurrent loads on the same keys pass verification together, but not individually', async (t) => {
   await using cluster = new FakeCluster();
   const loads = [1, 2].map((loadId) => start(cluster, { outstanding: 16, keys: 10, loadId }));
 
@@ -296,7 +303,7 @@ test('loads that write the same keys at the same time are verified together', as
   for (const load of loads) reports.push(await finish(cluster, load));
 
   t.like(await verify(cluster, ...reports), { lost: 0, ghosts: 0 });
-  // One of them alone does not know of the other's writes.
+  // Checked alone, a load sees the other load's writes as its own writes being lost.
   const [first] = reports;
   const alone = (await verify(cluster, ...(first ? [first] : []))) as { lost: number };
   t.true(alone.lost > 0);
@@ -333,7 +340,7 @@ test('closing the store stops the load', async (t) => {
   t.is(cluster.clock.timers, 0);
 });
 
-test('each counted call is reported with its start and end times', async (t) => {
+test('onDone receives the start and end time of every counted call', async (t) => {
   await using cluster = new FakeCluster();
   const told: number[] = [];
   const load = start(cluster, {
@@ -349,7 +356,7 @@ test('each counted call is reported with its start and end times', async (t) => 
   t.deepEqual(counts, report.latencies);
 });
 
-test('progress is reported four times a second', async (t) => {
+test('onProgress is called four times per second', async (t) => {
   await using cluster = new FakeCluster();
   const told: number[] = [];
   const load = start(cluster, {
@@ -364,7 +371,7 @@ test('progress is reported four times a second', async (t) => {
   t.deepEqual(told, [496, 996, 1_496, 1_996]);
 });
 
-test('percentiles come from all counts together', (t) => {
+test('percentiles are computed over the merged histograms', (t) => {
   const [one, two] = [emptyLatencies(), emptyLatencies()];
   for (let micros = 1; micros <= 1_000; micros += 1) countLatency(one, micros / 1_000);
   for (let count = 0; count < 5; count += 1) countLatency(two, 250.5);
@@ -387,7 +394,7 @@ const badOptions: readonly Options[] = [
   { loadId: -1 },
 ];
 for (const options of badOptions) {
-  test(`a load rejects ${JSON.stringify(options)}`, async (t) => {
+  test(`runLoad() rejects the options ${JSON.stringify(options)}`, async (t) => {
     await using cluster = new FakeCluster();
 
     const load = start(cluster, options);
@@ -398,7 +405,7 @@ for (const options of badOptions) {
 }
 
 for (const outstanding of [2, 1_000]) {
-  test(`a stall beyond the timeout counts for each due call, with ${outstanding} slots`, async (t) => {
+  test(`with ${outstanding} calls in flight, a stall longer than the timeout is recorded for every call that was due`, async (t) => {
     await using cluster = new FakeCluster({ client: { requestTimeoutMs: 20 } });
 
     const report = await stalled(cluster, { rate: 1_000, outstanding, hasTimeline: true });
@@ -411,7 +418,7 @@ for (const outstanding of [2, 1_000]) {
   });
 }
 
-test('a timeline records latency when a call was due, and its response when it arrived', (t) => {
+test("a timeline files a call's latency under its due time, and its throughput under its response time", (t) => {
   const threads = [1_000, 2_000].map((startMs) => {
     const counts = emptyTimeline(startMs, 0.15);
     countWait(counts, startMs + 10, startMs + 110, 1);
@@ -448,7 +455,7 @@ test('Zipf keys are drawn in proportion to 1 / rank', async (t) => {
   );
 });
 
-test('a workload that never waits lets timers run, and gets each id once @slow', async (t) => {
+test('a custom workload that never waits can still be aborted by a timer, and gets a unique id per call @slow', async (t) => {
   const ids = new Set();
   const caller = { store: {}, prng: new Prng(1), loadId: 1 };
   const customCall = customCallOf(async (_, { id }) => ids.add(id), caller);
@@ -463,7 +470,7 @@ test('a workload that never waits lets timers run, and gets each id once @slow',
   t.true(report.operations < 1e6 && ids.size >= report.operations);
 });
 
-test('an open loop uses a free slot immediately, without waiting for its next tick', async (t) => {
+test('an open loop starts an overdue call as soon as another finishes, without waiting for its next tick', async (t) => {
   await using cluster = new FakeCluster();
   const load = start(cluster, { rate: 3_000, outstanding: 1, customCall: async () => {} });
 
@@ -472,7 +479,7 @@ test('an open loop uses a free slot immediately, without waiting for its next ti
   t.true(operations >= 297 && operations <= 300, `${operations} operations`);
 });
 
-test('clients that share a rate take turns, and make no more calls than it says', async (t) => {
+test('clients that share a rate are staggered evenly, and together do not exceed it', async (t) => {
   await using cluster = new FakeCluster();
   const { clock } = cluster;
   const [times, startMs] = [[], clock.nowMs()];

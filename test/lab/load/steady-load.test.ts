@@ -1,3 +1,7 @@
+/**
+ * Tests `SteadyLoad`, which writes continuously in the background of a benchmark, so that the
+ * benchmark can measure interruptions and verify afterwards that no write was lost.
+ */
 import test from 'ava';
 import type { Store, Value } from '../../../src/api/store.js';
 import { RaftError } from '../../../src/base/errors.js';
@@ -7,7 +11,7 @@ import { type Verification, verifyLoad } from '../../../src/lab/load/write-recor
 
 type Fault = 'none' | 'lost' | 'rejected' | 'ghost' | 'unknown' | 'unknown but done';
 
-/** A store that does to its first writes what `faults` says, and keeps all others. */
+/** A fake store that applies `faults` to its first writes, and stores all later ones. */
 function storeWith(faults: readonly Fault[]): Store {
   const values = new Map<string, Value>();
   let writes = 0;
@@ -28,7 +32,7 @@ function storeWith(faults: readonly Fault[]): Store {
 
 const { signal } = new AbortController();
 
-/** Writes until something was acknowledged behind all faults, then reads everything back. */
+/** Writes until a write after the last fault is acknowledged, and then verifies all writes. */
 async function verified(faults: readonly Fault[]): Promise<Verification> {
   const store = storeWith(faults);
   using load = new SteadyLoad({ store, rate: 20_000, signal });
@@ -37,7 +41,7 @@ async function verified(faults: readonly Fault[]): Promise<Verification> {
   return verifyLoad(store, [writeRecord]);
 }
 
-test('a store that keeps its word is found to have lost nothing', async (t) => {
+test('verification of a correct store reports no lost writes', async (t) => {
   const { acknowledged, ...rest } = await verified([]);
 
   t.true(acknowledged > 0);
@@ -45,7 +49,7 @@ test('a store that keeps its word is found to have lost nothing', async (t) => {
   t.deepEqual(rest, none);
 });
 
-test('what was acknowledged and is not there is lost; what was rejected and is there, a ghost', async (t) => {
+test('verification counts a missing acknowledged write as lost, and a stored rejected write as a ghost', async (t) => {
   const faults: Fault[] = ['lost', 'rejected', 'ghost', 'ghost', 'unknown', 'unknown but done'];
 
   const { acknowledged, ...rest } = await verified(faults);
@@ -55,7 +59,7 @@ test('what was acknowledged and is not there is lost; what was rejected and is t
   t.deepEqual(rest, { lost: 1, rejected: 3, ghosts: 2, unknown: 2, unknownDone: 1, samples });
 });
 
-/** A store that answers when it is told to. */
+/** A fake store whose writes stay pending until the test resolves them. */
 function hesitant(): { store: Store; answers: ((result: { index: number }) => void)[] } {
   const answers: ((result: { index: number }) => void)[] = [];
   const set = (): Promise<{ index: number }> =>
@@ -96,7 +100,7 @@ test('a pending wait for an acknowledgement rejects when the load is aborted', a
   await t.throwsAsync(resumed, { message: 'enough' });
 });
 
-test('the longest time between two acknowledged writes is reported once', async (t) => {
+test('takeLongestGapMs() returns the longest gap between acknowledged writes, and then resets it', async (t) => {
   const { store, answers } = hesitant();
   using load = new SteadyLoad({ store, rate: 1_000, signal });
   const beganMs = systemClock.nowMs();
@@ -109,7 +113,7 @@ test('the longest time between two acknowledged writes is reported once', async 
   t.is(load.takeLongestGapMs(), 0);
 });
 
-test('a write belongs to the stage in which its response arrived', async (t) => {
+test('a write is counted in the benchmark stage in which its response arrived', async (t) => {
   const { store, answers } = hesitant();
   using load = new SteadyLoad({ store, outstanding: 2, signal });
 

@@ -1,9 +1,10 @@
+/** Tests `verifyRun()`, which checks after a benchmark that all nodes have the same data. */
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
 import { verifyRun } from '../../../src/lab/load/verdict.js';
 
-test('nodes that need a minute for the digest of a big store do not differ', async (t) => {
+test('nodes that need a minute to compute the digest of a large store are not reported as diverged', async (t) => {
   const waitForConverged = async ({ timeoutMs = 10_000 }) => {
     if (timeoutMs < 60_000) throw new RaftError('RAFT_TIMEOUT', 'gave up');
   };

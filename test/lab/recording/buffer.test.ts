@@ -1,3 +1,7 @@
+/**
+ * Tests `RecordingBuffer`, which collects a cluster's events for the dashboard, and drops the least
+ * important ones to stay within a size limit.
+ */
 import test from 'ava';
 import { RecordingBuffer } from '../../../src/lab/recording/buffer.js';
 import type { RecordedEvent, Recording } from '../../../src/lab/recording/recording.js';
@@ -21,7 +25,7 @@ function recording(events: Iterable<RecordedEvent>): Recording {
   return buffer.finish('a recording', ['n1', 'n2']);
 }
 
-test('a small recording has all events, in the order of their times', (t) => {
+test('a recording below the limit keeps all events, sorted by time', (t) => {
   const { events, leftOut } = recording([heartbeat(5), node(2, 1), heartbeat(1)]);
 
   t.deepEqual(
@@ -31,7 +35,7 @@ test('a small recording has all events, in the order of their times', (t) => {
   t.is(leftOut, undefined);
 });
 
-test('a recording stays small, however much happens, and says what it leaves out', (t) => {
+test('a recording above the limit drops messages, and reports how many were omitted', (t) => {
   const messages = Array.from({ length: 50_000 }, (_, at) => heartbeat(at));
 
   const { events, leftOut } = recording(messages);
@@ -42,7 +46,7 @@ test('a recording stays small, however much happens, and says what it leaves out
   t.is(leftOut, `${lost} messages were omitted to limit the file size.`);
 });
 
-test('elections, changes of a term, and the last state of a node stay in a small recording', (t) => {
+test("a recording above the limit keeps elections, term changes and each node's last state", (t) => {
   const won: RecordedEvent = { at: 500, kind: 'election', id: 'n1', term: 2, step: 'won' };
   const states = Array.from({ length: 1_000 }, (_, at) => node(at, at, at < 500 ? 1 : 2));
 

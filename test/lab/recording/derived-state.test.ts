@@ -1,4 +1,7 @@
-/** Tests what the dashboard derives from a scene: steady logs, a write’s progress, and votes. */
+/**
+ * Tests what the dashboard derives from a scene (the recorded state of a cluster at one moment):
+ * which part of each log to show, the progress of a write, and vote counts.
+ */
 import test from 'ava';
 import { allVoting } from '../../../src/lab/recording/members.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
@@ -28,7 +31,7 @@ function recording(entriesPerPoll: number): Projector {
   return new Projector(events.flat(), nodes);
 }
 
-test('the logs of a busy cluster end together, with entries that are applied', (t) => {
+test('in a busy cluster, all logs are shown ending at the same, already applied entry', (t) => {
   const projector = recording(20);
 
   for (let at = 1_500; at < 3_000; at += 100) {
@@ -46,7 +49,7 @@ test('logs that grow slowly enough to read are shown as recorded', (t) => {
   t.is(steadyLogs(projector, scene), scene.logs);
 });
 
-test('an entry before the recorded tails counts only where it is known to be', (t) => {
+test('an entry older than the recorded log tails is attributed only to nodes that must have it', (t) => {
   const entry = { index: 5, term: 1 };
   const holdersIf = (outcome: string) => {
     const events = [
@@ -62,7 +65,7 @@ test('an entry before the recorded tails counts only where it is known to be', (
   t.deepEqual(holdersIf('ok'), ['n1', 'n2']);
 });
 
-test('a write leaves the scene half a minute after it has ended', (t) => {
+test('a write disappears from the scene 30 seconds after it completes', (t) => {
   const write = { kind: 'write', text: 'set x', entry: null };
   const projector = new Projector([
     { ...write, at: 0, outcome: null },

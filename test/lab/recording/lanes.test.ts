@@ -1,4 +1,7 @@
-/** The lanes of a failed simulation. */
+/**
+ * Tests `lanesOf()`, which lays out a failed simulation as a sequence diagram with one lane
+ * (column) per client.
+ */
 import test from 'ava';
 import { lanesOf } from '../../../src/lab/recording/lanes.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
@@ -14,7 +17,7 @@ function pause(at: number, isOver: boolean): RecordedEvent {
   return { kind: 'fault', at, fault: '1', text: 'a is paused', client: 'a', isOver, ...rest };
 }
 
-test('a call has a second row if something happens before its response', (t) => {
+test("a call's response gets a separate row if other events happen while the call is pending", (t) => {
   const events = [
     pause(2, false),
     call('b', 3, 4, 'get y'),
@@ -37,7 +40,7 @@ test('a call has a second row if something happens before its response', (t) => 
   );
 });
 
-test('clients after the eighth share a lane, and other recordings have none', (t) => {
+test('clients after the eighth share one lane, and a recording without a failure has no lanes', (t) => {
   const events = Array.from({ length: 20 }, (_, at) => call(`c${at}`, at, at + 0.5, 'get x'));
 
   const { names, rows } = lanesOf([...events, failure]);

@@ -1,3 +1,7 @@
+/**
+ * Tests how the dashboard shows membership changes in a recording, including the joint consensus
+ * phase, in which both the old and the new voters must agree.
+ */
 import test from 'ava';
 import { headline, subline } from '../../../src/lab/recording/headline.js';
 import { MemberNarrator, membershipStatusOf } from '../../../src/lab/recording/members.js';
@@ -6,7 +10,7 @@ import { joint, membersAt, nodeAt, replacement } from './replacement.js';
 
 const initialMembers = ['n1', 'n2', 'n3'];
 
-test('each moment of a recording has its own nodes, also after its beginning is cut', (t) => {
+test('each moment of a recording shows the nodes that existed then, even after earlier events are trimmed', (t) => {
   const whole = new Projector(replacement(), initialMembers);
   const rest = new Projector(whole.eventsFrom(3_500), initialMembers);
   const seen = (projector: Projector, at: number): string[] => {
@@ -20,13 +24,13 @@ test('each moment of a recording has its own nodes, also after its beginning is 
   t.deepEqual(rest.sceneAt(3_500).members.outgoing, initialMembers);
 });
 
-test('in a recording without events of members, all of its nodes vote', (t) => {
+test('in a recording without membership events, all nodes are voters', (t) => {
   const { members } = new Projector([nodeAt(0, 'n1')], initialMembers).sceneAt(0);
 
   t.like(members, { nodes: initialMembers, voters: initialMembers, learners: [] });
 });
 
-test('a joint phase has old voters, new voters, and voters that are both', (t) => {
+test('during joint consensus, each node is labeled as a voter, old voter, new voter, learner or non-member', (t) => {
   const standings = ['n1', 'n2', 'n4', 'n5', 'n6'].map((id) => {
     return membershipStatusOf(id, { ...joint, learners: ['n5'] });
   });
@@ -64,7 +68,7 @@ test('a joint phase that is rolled back is reported, and so is one that was not 
   ]);
 });
 
-test('the headline counts no learner, and both sides of a joint phase', (t) => {
+test("the headline's quorum count ignores learners, and checks old and new voters separately", (t) => {
   const sceneWith = (at: number, down: readonly string[]) => {
     const crashes = down.map((id) => nodeAt(at, id, { state: 'down' }));
     const events = replacement().filter((event) => event.at <= at);

@@ -1,4 +1,4 @@
-/** A recording in which a new node replaces `n2`, one step each second. */
+/** Provides a sample recording in which a new node replaces `n2`, with one step per second. */
 import { type MemberLists, membersEvent } from '../../../src/lab/recording/members.js';
 import type {
   MembersEvent,

@@ -1,3 +1,7 @@
+/**
+ * Tests `Projector`, which computes the scene (the state of the cluster at one moment) from the
+ * events of a dashboard recording.
+ */
 import test from 'ava';
 import type {
   FaultEvent,
@@ -25,7 +29,7 @@ function typesAt(projector: Projector, at: number): string[] {
   return projector.sceneAt(at).messages.map(({ from, to }) => `${from}>${to}`);
 }
 
-test('a message is seen from when it is sent until it arrives', (t) => {
+test('a message is visible from the time it is sent until it arrives', (t) => {
   const projector = new Projector([{ at: 10, ...heartbeat }]);
 
   t.deepEqual(
@@ -34,7 +38,7 @@ test('a message is seen from when it is sent until it arrives', (t) => {
   );
 });
 
-test('a cut catches what is on its way on its links, and nothing else', (t) => {
+test('a partition removes the messages in flight on its links, and no others', (t) => {
   const projector = new Projector([
     { at: 10, ...heartbeat },
     { at: 10, ...heartbeat, to: 'n3' },
@@ -47,7 +51,7 @@ test('a cut catches what is on its way on its links, and nothing else', (t) => {
   t.deepEqual(typesAt(projector, 60), ['n1>n3']);
 });
 
-test('a long recording shows each moment as a short one does', (t) => {
+test('seeking to any moment of a long recording gives the right state, even after earlier events are trimmed', (t) => {
   const events = Array.from(
     { length: 5_000 },
     (_, at): RecordedEvent => ({ at, kind: 'pace', hopMs: at }),

@@ -33,7 +33,7 @@ test('a configured duration keeps all its digits', (t) => {
   ]);
 });
 
-test('a moment has fixed decimals, and rounding carries into the minutes', (t) => {
+test('a time within a recording has a fixed number of decimals, and rounding carries into the minutes', (t) => {
   t.deepEqual(
     [0, 5_840, 65_040, 119_960, 144_000_000].map((ms) => momentText(ms)),
     ['0.0 s', '5.8 s', '1 min 5.0 s', '2 min 0.0 s', '1 d 16 h 0.0 s'],

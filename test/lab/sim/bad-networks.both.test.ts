@@ -1,4 +1,8 @@
-/** The speed and the traffic of a cluster on lossy, slow and narrow links, in virtual time. */
+/**
+ * Tests the speed and traffic of a simulated cluster on links with packet loss, high latency or low
+ * bandwidth. Each seed selects an experiment, whose result is compared with a theoretical
+ * prediction.
+ */
 import test from 'ava';
 import { experimentCount, runSeed } from '../../mutation/network-seeds.js';
 import { seedsOf } from '../../support/seeds.js';

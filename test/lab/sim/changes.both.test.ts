@@ -1,4 +1,7 @@
-/** Seeds in which the members change while other faults come and go. */
+/**
+ * Tests membership changes in the deterministic simulator, while other faults are injected. Each
+ * seed generates one scenario of operations and faults.
+ */
 
 import { Prng } from '../../../src/base/prng.js';
 import type { PlannedFault } from '../../../src/lab/faults/fault.js';
@@ -16,7 +19,7 @@ const changing = (seed: number): Scenario => drawScenario(seed, { changes: true 
 const changesOf = ({ faults }: Scenario) =>
   faults.flatMap(({ fault }) => (fault.kind === 'change' ? fault : []));
 
-test('one ordinary seed in twelve changes its members, and every seed of --changes', (t) => {
+test('one in twelve ordinary seeds includes membership changes, and with --changes every seed does', (t) => {
   const seeds = Array.from({ length: 48 }, (_, place) => place + 1);
   const fields = seeds.flatMap((seed) => changesOf(changing(seed)).flatMap(Object.keys));
 
@@ -31,27 +34,30 @@ test('one ordinary seed in twelve changes its members, and every seed of --chang
   ]);
 });
 
-soak('a seed with changes goes the same way twice, also while it is recorded', async (t) => {
-  const { violation, digest, counts, history } = await runScenario(changing(1));
-  const recorded = await recordScenario(1, JSON.parse(JSON.stringify(changing(1))));
-  const seen = recorded.recording.events.flatMap((event) =>
-    event.kind === 'node' ? event.id : [],
-  );
+soak(
+  'a scenario with membership changes produces the same trace again when it is recorded',
+  async (t) => {
+    const { violation, digest, counts, history } = await runScenario(changing(1));
+    const recorded = await recordScenario(1, JSON.parse(JSON.stringify(changing(1))));
+    const seen = recorded.recording.events.flatMap((event) =>
+      event.kind === 'node' ? event.id : [],
+    );
 
-  t.is(violation, undefined);
-  t.true(counts.reached['change committed'] > 0);
-  t.is(recorded.digest, digest);
-  // Otherwise the checker would take a read and the write before it as concurrent.
-  t.is(
-    new Set(history.map(({ time }) => time)).size,
-    history.length,
-    'no two events have one time',
-  );
-  t.true(seen.includes(`n${changing(1).nodes + 1}`));
-});
+    t.is(violation, undefined);
+    t.true(counts.reached['change committed'] > 0);
+    t.is(recorded.digest, digest);
+    // Otherwise the checker would take a read and the write before it as concurrent.
+    t.is(
+      new Set(history.map(({ time }) => time)).size,
+      history.length,
+      'no two events have one time',
+    );
+    t.true(seen.includes(`n${changing(1).nodes + 1}`));
+  },
+);
 
 soak(
-  'nothing breaks in the first seeds with changes, which meet every kind of trouble',
+  'the first seeds with membership changes violate no invariant, and cover rollbacks, power loss and snapshots',
   async (t) => {
     const missing = new Set([
       'change committed',
@@ -94,19 +100,22 @@ function downAndUp(seed: number): Scenario {
   return { ...base, seed, nodes: 5, options, faults, operations, safetyMs: 6_500 };
 }
 
-sized('five nodes go down to one and up again, with kills at every step @slow', async (t) => {
-  for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
-    t.timeout(hangMs);
-    const { violation, verdict, counts } = await runScenario(downAndUp(seed));
+sized(
+  'a cluster that shrinks from five nodes to one and grows back, with crashes at every step, stays linearizable @slow',
+  async (t) => {
+    for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
+      t.timeout(hangMs);
+      const { violation, verdict, counts } = await runScenario(downAndUp(seed));
 
-    t.is(violation, undefined, `seed ${seed}`);
-    t.is(verdict, 'linearizable', `seed ${seed}`);
-    t.like(counts.reached, { 'down to one voter': 1, 'size restored': 1 }, `seed ${seed}`);
-    t.true(counts.ok > 60, `seed ${seed}`);
-  }
-});
+      t.is(violation, undefined, `seed ${seed}`);
+      t.is(verdict, 'linearizable', `seed ${seed}`);
+      t.like(counts.reached, { 'down to one voter': 1, 'size restored': 1 }, `seed ${seed}`);
+      t.true(counts.ok > 60, `seed ${seed}`);
+    }
+  },
+);
 
-test('shrinking leaves only the step of a change that matters', async (t) => {
+test('shrinking a failed scenario keeps only the part of a membership change that causes the failure', async (t) => {
   const fault = { kind: 'change', add: 2, promotes: true, nodes: 'leader', isHasty: true } as const;
   const drawn = changing(1);
   const faults = [...drawn.faults.filter((one) => one.fault.kind !== 'change')];

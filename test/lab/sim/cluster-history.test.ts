@@ -1,3 +1,7 @@
+/**
+ * Tests `ClusterHistory`, with which the simulator detects violations of Raft's safety properties.
+ * Section numbers refer to the Raft paper.
+ */
 import test from 'ava';
 import { ClusterHistory } from '../../../src/lab/sim/checks/cluster-history.js';
 import type { Entry } from '../../../src/raft/index.js';
@@ -18,7 +22,7 @@ function entry(index: number, term: number, text = 'x'): Entry {
   return { index, term, kind: 'command', byteLength: payload.length, payload };
 }
 
-/** A log that the ledger has seen being written, as a node writes it. */
+/** Creates a node's log, whose appends are also reported to the `ClusterHistory`. */
 function log(
   { ledger: clusterHistory }: Books,
   nodeId: string,
@@ -40,7 +44,7 @@ function log(
   });
 }
 
-test('two leaders of one term are found (§5.2)', (t) => {
+test('two leaders in one term are reported as a violation (§5.2)', (t) => {
   const books = open();
   const one = log(books, 'n1');
 
@@ -54,7 +58,7 @@ test('two leaders of one term are found (§5.2)', (t) => {
   t.is(books.ledger.elections, 2);
 });
 
-test('entries of one index and term that differ are found (§5.3)', (t) => {
+test('different entries with the same index and term violate log matching (§5.3)', (t) => {
   const books = open();
 
   log(books, 'n1').append([entry(1, 1), entry(2, 1, 'a')]);
@@ -65,7 +69,7 @@ test('entries of one index and term that differ are found (§5.3)', (t) => {
   t.deepEqual(books.broken, ['log matching']);
 });
 
-test('entries of one index and term that follow different ones are found (§5.3)', (t) => {
+test('matching entries that follow different entries violate log matching (§5.3)', (t) => {
   const books = open();
 
   log(books, 'n1').append([entry(1, 1), entry(2, 3)]);
@@ -74,7 +78,7 @@ test('entries of one index and term that follow different ones are found (§5.3)
   t.deepEqual(books.broken, ['log matching']);
 });
 
-test('a leader without a committed entry is found (§5.4)', (t) => {
+test('a leader that lacks a committed entry violates leader completeness (§5.4)', (t) => {
   const books = open();
   const full = log(books, 'n1');
   const short = log(books, 'n2');
@@ -89,7 +93,7 @@ test('a leader without a committed entry is found (§5.4)', (t) => {
   t.deepEqual(books.broken, ['leader completeness']);
 });
 
-test('a leader of an older term need not have what a newer one committed', (t) => {
+test('a leader of an older term may lack an entry that was committed in a newer term', (t) => {
   const books = open();
   const short = log(books, 'n2');
   log(books, 'n1').append([entry(1, 5)]);
@@ -100,7 +104,7 @@ test('a leader of an older term need not have what a newer one committed', (t) =
   t.deepEqual(books.broken, []);
 });
 
-test('a committed entry that somebody else commits otherwise is found', (t) => {
+test('committing two different entries at the same index is reported as a violation', (t) => {
   const books = open();
   log(books, 'n1').append([entry(1, 1)]);
   log(books, 'n2').append([entry(1, 2)]);
@@ -112,7 +116,7 @@ test('a committed entry that somebody else commits otherwise is found', (t) => {
   t.is(books.ledger.committedTerm(1), 1);
 });
 
-test('a committed entry that a node gives up is found', (t) => {
+test('overwriting a committed entry is reported as a violation, but overwriting an uncommitted one is not', (t) => {
   const books = open();
   const one = log(books, 'n1');
   one.append([entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -125,7 +129,7 @@ test('a committed entry that a node gives up is found', (t) => {
   t.deepEqual(books.broken, ['a committed entry never changes']);
 });
 
-test('what an older leader replaces late may have been committed since (seed 400034)', (t) => {
+test('a delayed overwrite from a term before the entry was committed is not a violation (seed 400034)', (t) => {
   const books = open();
   const away = log(books, 'n1');
   away.append([entry(1, 6), entry(2, 6)]);
@@ -139,7 +143,7 @@ test('what an older leader replaces late may have been committed since (seed 400
   t.deepEqual(books.broken, ['a committed entry never changes']);
 });
 
-test('a committed entry that goes with an equal one before it is found', (t) => {
+test('truncating a committed entry by appending its predecessor again is reported as a violation', (t) => {
   const books = open();
   const one = log(books, 'n1');
   one.append([entry(1, 1), entry(2, 1)]);
@@ -150,7 +154,7 @@ test('a committed entry that goes with an equal one before it is found', (t) => 
   t.deepEqual(books.broken, ['a committed entry never changes']);
 });
 
-test('a second vote in one term is found (§5.2)', (t) => {
+test('voting for two candidates in one term is reported as a violation (§5.2)', (t) => {
   const { ledger: clusterHistory, broken } = open();
 
   clusterHistory.vote('n1', 'n2', 7);
@@ -162,7 +166,7 @@ test('a second vote in one term is found (§5.2)', (t) => {
   t.deepEqual(broken, ['one vote per term']);
 });
 
-test('states that differ after the same entry are found (§5.4.3)', (t) => {
+test('different states after applying the same index violate state machine safety (§5.4.3)', (t) => {
   const { ledger: clusterHistory, broken } = open();
 
   clusterHistory.apply('n1', 4, 'aa');

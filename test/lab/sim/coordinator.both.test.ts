@@ -1,4 +1,7 @@
-/** The coordinator of a live cluster, under seeds. */
+/**
+ * Tests the coordinator, which carries out a cluster's membership changes, by running its real code
+ * in the deterministic simulator.
+ */
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
@@ -8,7 +11,7 @@ import { seedsOf } from '../../support/seeds.js';
 const run = (seed: number) => runScenario(drawScenario(seed, { coordinator: true }));
 
 test.serial(
-  'nothing breaks while the coordinator is killed, frozen and let down @slow',
+  'membership changes violate no invariant while their coordinator is killed, frozen or faced with failing nodes @slow',
   async (t) => {
     const reached = new Set<string>();
 
@@ -26,6 +29,9 @@ test.serial(
   },
 );
 
-test.serial('a seed of the coordinator gives the same run again @slow', async (t) => {
-  t.is((await run(2)).digest, (await run(2)).digest);
-});
+test.serial(
+  'running a coordinator scenario twice with the same seed produces the same trace @slow',
+  async (t) => {
+    t.is((await run(2)).digest, (await run(2)).digest);
+  },
+);

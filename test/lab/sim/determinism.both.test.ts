@@ -1,3 +1,7 @@
+/**
+ * Tests that the simulator is deterministic: a scenario always produces the same trace of events,
+ * which is compared directly or by its digest.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -25,7 +29,7 @@ async function traceOf(scenario: Scenario): Promise<{ trace: string; digest: str
   return { trace: lines.join('\n'), digest };
 }
 
-soak('a scenario gives the same trace when JSON has kept it, byte for byte', async (t) => {
+soak('a scenario produces an identical trace after a round trip through JSON', async (t) => {
   for (const seed of seeds) {
     const scenario = drawScenario(seed);
     const copy = JSON.parse(JSON.stringify(scenario)) as Scenario;
@@ -39,7 +43,7 @@ soak('a scenario gives the same trace when JSON has kept it, byte for byte', asy
   }
 });
 
-soak('another process gives the same trace', async (t) => {
+soak('a seed produces the same trace in another process', async (t) => {
   const here: string[] = [];
   for (const seed of seeds) here.push((await runScenario(drawScenario(seed))).digest);
 
@@ -49,13 +53,13 @@ soak('another process gives the same trace', async (t) => {
   t.is(new Set(here).size, seeds.length);
 });
 
-test.serial('a trace that is written down goes the way of one that is not', async (t) => {
+test.serial('printing the trace does not change the run', async (t) => {
   const { digest } = await runScenario(drawScenario(4));
 
   t.is((await traceOf(drawScenario(4))).digest, digest);
 });
 
-soak('runs that go on at the same time do not disturb each other', async (t) => {
+soak('concurrent runs in one process do not affect each other', async (t) => {
   const alone = await runScenario(drawScenario(50));
 
   const [first, second] = await Promise.all([
@@ -67,7 +71,7 @@ soak('runs that go on at the same time do not disturb each other', async (t) => 
   t.is(second.digest, alone.digest);
 });
 
-/** Everything that tells time, draws, or calls back by the machine's time, as owner and name. */
+/** Every source of real time, timers or randomness, as an object and a property name. */
 const entropy: readonly (readonly [object, string])[] = [
   [globalThis, 'Date'],
   [globalThis, 'setTimeout'],
@@ -87,7 +91,7 @@ const entropy: readonly (readonly [object, string])[] = [
 for (const seed of [9, ...seedsOnDisks(1)]) {
   const register = seed === 9 ? test.serial : soak;
   register(
-    `neither clock nor chance of the machine can be reached from seed ${seed} @slow`,
+    `the run of seed ${seed} uses no real clock, timer or source of randomness @slow`,
     async (t) => {
       const clean = await traceOf(drawScenario(seed));
       const touched: string[] = [];

@@ -1,3 +1,7 @@
+/**
+ * Tests the simulator's simple `Disk`, which delays syncs in virtual time and can lose unsynced
+ * writes in a crash. It must also pass the storage conformance suite.
+ */
 import test from 'ava';
 import { MemoryDisk as Disk } from '../../../src/lab/sim/disk/disk.js';
 import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
@@ -54,7 +58,7 @@ for (const isDelayed of [false, true]) {
   });
 }
 
-test('what was not synced is gone after a crash, and what was is there', (t) => {
+test('a crash loses unsynced writes and keeps synced ones', (t) => {
   const { disk, time } = createDisk();
   const storage = disk.open();
   storage.saveHardState({ currentTerm: 1, votedFor: 'n1' });
@@ -71,7 +75,7 @@ test('what was not synced is gone after a crash, and what was is there', (t) => 
   t.is(found.log.lastIndex, 1);
 });
 
-test('a crash may leave the beginning of what was not synced, and never the end alone', (t) => {
+test('the unsynced writes that survive a crash are always a prefix of them', (t) => {
   for (const kept of [0, 1, 2, 3]) {
     const { disk } = createDisk({ kept });
     const storage = disk.open();
@@ -83,7 +87,7 @@ test('a crash may leave the beginning of what was not synced, and never the end 
   }
 });
 
-test('a sync says that it is done when it is, and not before', (t) => {
+test('a sync calls back only after its delay, when the data has become durable', (t) => {
   const { disk, time } = createDisk({ syncMs: [20] });
   const storage = disk.open();
   storage.append([makeEntry(1, 1, 8)]);
@@ -101,7 +105,7 @@ test('a sync says that it is done when it is, and not before', (t) => {
   t.is(disk.durable.lastIndex, 1);
 });
 
-test('a later sync that is quicker stores what came before it, too', (t) => {
+test('a fast sync that overtakes a slow one also makes the earlier writes durable', (t) => {
   const { disk, time } = createDisk({ syncMs: [20, 1] });
   const storage = disk.open();
   const done: number[] = [];
@@ -118,7 +122,7 @@ test('a later sync that is quicker stores what came before it, too', (t) => {
   t.is(disk.durable.lastIndex, 2);
 });
 
-test('a dead node is not notified of a sync, and none of its pending data is written', (t) => {
+test('a crash during a sync cancels its callback and discards the pending data', (t) => {
   const { disk, time } = createDisk();
   const storage = disk.open();
   storage.append([makeEntry(1, 1, 8)]);

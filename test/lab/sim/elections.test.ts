@@ -1,4 +1,8 @@
-/** The trials of the paper's Figure 16, against what can be worked out on paper. */
+/**
+ * Tests the simulation of the experiment in Figure 16 of the Raft paper, in which the leader of
+ * five nodes crashes and the time until a new one is elected is measured. The results are compared
+ * with values that can be derived by hand.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { Disk } from '../../../src/lab/sim/elections/disk.js';
@@ -11,7 +15,7 @@ function run(count: number, changes: Partial<ElectionSetup>, seed = 1) {
   return Array.from({ length: count }, () => trials.next().value);
 }
 
-test('only the two longest logs win an election, unless all are equal (§5.4.1)', (t) => {
+test('only the two nodes with the longest logs win elections, unless all logs are equal (§5.4.1)', (t) => {
   const winners = (hasEqualLogs: boolean) =>
     [...new Set(run(20, { hasEqualLogs }).map(({ leaderId }) => leaderId))].sort();
 
@@ -19,7 +23,7 @@ test('only the two longest logs win an election, unless all are equal (§5.4.1)'
   t.deepEqual(winners(true), ['n2', 'n3', 'n4', 'n5']);
 });
 
-test('with equal timeouts every term is a split vote, until the trial is given up', (t) => {
+test('without randomized timeouts, every term ends in a split vote until the trial is abandoned', (t) => {
   const [trial] = run(1, { maxMs: 150 });
 
   t.like(trial, { downtimeMs: Number.POSITIVE_INFINITY, leaderId: undefined });
@@ -61,7 +65,7 @@ test('nodes that time out while a candidate persists its vote split the vote', (
   t.true(splitVotes(4) > 0);
 });
 
-test('a disk writes in order, and a batch with nothing to store waits for earlier ones', (t) => {
+test('the simulated disk completes writes in order, and an empty batch waits for earlier ones', (t) => {
   const disk = new Disk(() => 4);
   const batches = [{ hardState: { currentTerm: 2 } }, {}, { entries: [{ index: 1, term: 2 }] }];
   for (const [at, content] of batches.entries()) {
@@ -83,12 +87,12 @@ test('the mean downtime with PreVote agrees with theory @slow', (t) => {
   t.true(Math.abs(times.reduce((sum, ms) => sum + ms) / times.length - expectedMs) < 5);
 });
 
-test('a seed repeats the trials of an election', (t) => {
+test('the same seed produces the same trials, and a different seed different ones', (t) => {
   t.deepEqual(run(3, {}), run(3, {}));
   t.notDeepEqual(run(3, {}), run(3, {}, 2));
 });
 
-test('the ten ranges of Figure 16 get as many trials as in the paper', (t) => {
+test('the ten timeout ranges of Figure 16 get as many trials as in the paper', (t) => {
   const plan = planSeries({ seed: 1, count: 1_000 });
 
   for (const main of ['without PreVote', 'with PreVote']) {

@@ -1,10 +1,13 @@
-/** Compares the simulated elections with Ongaro's measurements for Figure 16 of the Raft paper. */
+/**
+ * Tests that simulated elections match Ongaro's measurements of the downtime after a leader crash,
+ * from Figure 16 of the Raft paper.
+ */
 import test from 'ava';
 import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
 import { largestGap, originalQuantiles } from '../../../src/lab/sim/elections/original.js';
 
 for (const range of ['12–24', '50–100', '150–175'] as const) {
-  test(`downtimes at ${range} ms are close to Ongaro's quantiles (Figure 16)`, (t) => {
+  test(`with election timeouts of ${range} ms, downtimes are close to Ongaro's quantiles (Figure 16)`, (t) => {
     const { trials, count } = planSeries({ seed: 1, count: 200 }).find(
       (series) => series.variant === 'without PreVote' && series.range === range,
     );
@@ -17,7 +20,7 @@ for (const range of ['12–24', '50–100', '150–175'] as const) {
   });
 }
 
-test('the gap counts deviations in both directions, and includes abandoned trials', (t) => {
+test('largestGap() measures deviations from the quantiles in both directions, and includes abandoned trials', (t) => {
   const median = [{ percentile: 50, ms: 20 }];
   const never = Number.POSITIVE_INFINITY;
 

@@ -1,3 +1,8 @@
+/**
+ * Tests the simulator's `FileDisk`, which runs the real write-ahead log on a simulated file system
+ * with faults. It compares what a node recovers with a `StorageSummary` of what the node wrote, and
+ * reports any unexplained difference as a violation.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
@@ -65,7 +70,7 @@ testConformance('a simulated directory', (limits) => {
   };
 });
 
-test('what was synced survives a loss of power at any change of the disk', (t) => {
+test('synced entries survive a power failure at any disk operation', (t) => {
   for (let changes = 1; changes < 60; changes += 1) {
     const { disk, reports } = createDisk(changes);
     const storage = disk.open();
@@ -92,7 +97,7 @@ test('what was synced survives a loss of power at any change of the disk', (t) =
   }
 });
 
-test('a missing directory is rejected', (t) => {
+test('opening a lost directory fails with RAFT_STORAGE_LOST, which counts as an expected error', (t) => {
   const { disk } = createDisk();
   write(disk.open(), 1, 3);
   disk.crash();
@@ -102,7 +107,7 @@ test('a missing directory is rejected', (t) => {
   t.true(disk.isExpectedError(error));
 });
 
-test('a log with data missing in the middle is rejected, which is not a violation', (t) => {
+test('a log that is corrupted in the middle fails to open, which is not reported as a violation', (t) => {
   let refused = 0;
   for (let seed = 0; seed < 40; seed += 1) {
     const { disk, reports } = createDisk(seed);
@@ -120,7 +125,7 @@ test('a log with data missing in the middle is rejected, which is not a violatio
   t.true(refused > 20, `${refused}`);
 });
 
-test('what was never synced does not count as the last sync, which a bad disk may lose @slow', (t) => {
+test('corrupting a log that ends with an unsynced write does not cause a false violation @slow', (t) => {
   for (let seed = 0; seed < 200; seed += 1) {
     const { disk, reports } = createDisk(seed);
     const storage = disk.open();
@@ -150,7 +155,7 @@ test('a storage error is allowed from a failing disk, but not from a healthy one
   t.true(disk.isExpectedError(error));
 });
 
-test('a stall is reported once', (t) => {
+test('takeStalledMs() returns the time for which the disk stalled, and then resets it', (t) => {
   const { disk } = createDisk();
   const storage = disk.open();
   disk.fail({ stallChance: 1, stallMs: 7 });
@@ -161,7 +166,7 @@ test('a stall is reported once', (t) => {
   t.is(disk.takeStalledMs(), 0);
 });
 
-test('a history of summaries knows how the log was a few syncs ago, and not what it was before', (t) => {
+test('SummaryHistory matches the state of a few syncs ago, but not older states', (t) => {
   const history = new SummaryHistory();
   for (let index = 1; index <= 9; index += 1) {
     history.write((mirror) => mirror.append([makeEntry(index, 1, 8)]));
@@ -179,7 +184,7 @@ test('a history of summaries knows how the log was a few syncs ago, and not what
   t.false(history.matchesRecentState(upTo(3), 9));
 });
 
-test('a summary says how another one departs', (t) => {
+test('differenceFrom() describes the entry or vote in which two summaries differ', (t) => {
   const summary = new StorageSummary();
   summary.saveHardState({ currentTerm: 2, votedFor: 'n1' });
   summary.append([makeEntry(1, 1, 8), makeEntry(2, 2, 8)]);

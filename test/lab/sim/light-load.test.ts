@@ -1,4 +1,8 @@
-/** What a lone write costs, and what happens to a cluster that sleeps between its writes. */
+/**
+ * Tests a simulated cluster under light load. An idle cluster sleeps (stops sending heartbeats)
+ * between writes, and a client whose call is slow sets a "waiting" flag to wake it. Sleeping must
+ * neither hide a failed leader nor cause needless elections.
+ */
 import test, { type ExecutionContext } from 'ava';
 import type { SimNode } from '../../../src/lab/sim/node.js';
 import { World } from '../../../src/lab/sim/world.js';
@@ -40,18 +44,19 @@ async function asleep(t: ExecutionContext, { seed = 1, size = 3, timers = {} } =
   return { world, store, actor, pass, leader, term };
 }
 
-/** Unlike a pause, this is known to nobody. */
+/** Stalls a node. Unlike a pause, a stall is not announced to the other nodes. */
 function stall(node: SimNode, isStalled = true): void {
   Object.defineProperty(node, 'isStalled', { value: isStalled, configurable: true });
 }
 
-// The call and its answer, and for each follower an append, a heartbeat and their answers.
+// The messages are the call and its response, plus an append, a heartbeat and their responses for
+// each follower.
 for (const [size, turnsMax, messages] of [
   [1, 1, 2],
   [3, 10, 10],
   [5, 18, 18],
 ]) {
-  test(`a lone write to ${size} nodes takes ${messages} messages, and at most ${turnsMax} turns`, async (t) => {
+  test(`a single write to ${size} idle nodes takes ${messages} messages, and at most ${turnsMax} message-loop iterations`, async (t) => {
     const { world, store, pass } = await asleep(t, { size });
     let turns = 0;
     using _ = world.afterEachTurn(() => {
@@ -70,7 +75,7 @@ for (const [size, turnsMax, messages] of [
   });
 }
 
-test('a tick after a lone write, each node has applied it and shows its size', async (t) => {
+test('one tick after a single write, every node has applied it and reports the same store size', async (t) => {
   const { world, store, pass, leader } = await asleep(t);
   // The ticks of these nodes fall between those of the leader.
   for (const node of world.nodes) if (node !== leader) node.clock.jump(7);
@@ -94,12 +99,12 @@ for (const [how, hurt] of Object.entries({
     stall(leader);
     store.set('k', 'new').catch(() => {});
   },
-  'stalls before a call that gives up at once': ({ leader, store }) => {
+  'stalls before a call with a 2 ms timeout': ({ leader, store }) => {
     stall(leader);
     store.set('k', 'new', { timeoutMs: 2 }).catch(() => {});
   },
 })) {
-  test(`a sleeping leader that ${how} loses its term within the election timeout`, async (t) => {
+  test(`a sleeping leader that ${how} is replaced by a new term within the election timeout`, async (t) => {
     for (const seed of seeds) {
       const cluster = await asleep(t, { seed });
       await cluster.pass(40 * seed);
@@ -114,7 +119,7 @@ for (const [how, hurt] of Object.entries({
 }
 
 for (const heartbeatTicks of [1, 2, 3]) {
-  test(`with a heartbeat of ${heartbeatTicks} ticks, a stalled sleeper loses its term a heartbeat after the timeout at the latest`, async (t) => {
+  test(`with a heartbeat of ${heartbeatTicks} ticks, a stalled sleeping leader is challenged within the election timeout plus one heartbeat`, async (t) => {
     const timers = { heartbeatTicks, electionTicksMin: 6, electionTicksMax: 7 };
     for (const seed of seeds) {
       const { store, pass, leader, term } = await asleep(t, { seed, timers });
@@ -137,7 +142,7 @@ test('a leader that was replaced while asleep does not serve a stale lease read'
     stall(leader);
     const results: unknown[] = [];
     void store.set('k', 'new').then(({ succeeded }) => results.push(succeeded));
-    // It hears nothing of its successor.
+    // The old leader receives no messages from its successor.
     leader.booted.raft.step = () => {};
     await pass(1_500);
 
@@ -152,7 +157,7 @@ test('a leader that was replaced while asleep does not serve a stale lease read'
   }
 });
 
-test('short waits, at any moment around a write, depose nobody', async (t) => {
+test('briefly setting the waiting flag at any time around a write does not cause an election', async (t) => {
   const { world, store, actor, pass, leader, term } = await asleep(t);
   const { space } = world.wiring;
   for (const node of world.nodes) if (node !== leader) node.clock.jump(7);
@@ -172,7 +177,7 @@ test('short waits, at any moment around a write, depose nobody', async (t) => {
 
 for (const [when, hasWait] of Object.entries({
   'in an idle cluster': false,
-  'during a wait': true,
+  'while a client is waiting': true,
 })) {
   test(`a follower that starts slowly ${when} does not depose the leader`, async (t) => {
     const { world, actor, pass, leader, term } = await asleep(t);
@@ -193,7 +198,7 @@ for (const [when, hasWait] of Object.entries({
   });
 }
 
-test('a follower that stalls during a short wait does not depose the leader', async (t) => {
+test('a follower that stalls while the waiting flag is briefly set does not cause an election', async (t) => {
   const { world, actor, pass, leader, term } = await asleep(t);
   const { space } = world.wiring;
   const follower = world.nodes.find((node) => node !== leader);
@@ -211,7 +216,7 @@ test('a follower that stalls during a short wait does not depose the leader', as
   t.true(world.nodes.every(({ booted }) => booted.raft.dueTicks === Infinity));
 });
 
-test('a leader that sleeps until a key expires is woken with its followers', async (t) => {
+test('pausing and resuming followers while the leader sleeps until a key expires does not cause an election', async (t) => {
   const { world, store, pass, leader, term } = await asleep(t);
   void store.set('session', 1, { ttlMs: 60_000 });
   await pass(100);
@@ -227,7 +232,7 @@ test('a leader that sleeps until a key expires is woken with its followers', asy
   t.is(term(), before);
 });
 
-test('a thread that is too busy for its timers says at the first one that its call waits', async (t) => {
+test('a client whose timers run late sets the waiting flag as soon as its first timer fires', async (t) => {
   const { world, store, actor, pass, leader } = await asleep(t);
   const setTimer = world.time.setTimer.bind(world.time);
   world.time.setTimer = (ms, callback) => setTimer(ms === 5 ? 100 : ms, callback);
@@ -241,7 +246,7 @@ test('a thread that is too busy for its timers says at the first one that its ca
   t.true(world.wiring.space.isWaiting(actor));
 });
 
-test('the calls of another process count as waiting only when one has been open for 20 ms @slow', async (t) => {
+test('calls from another process set the waiting flag only once one has been pending for 20 ms @slow', async (t) => {
   const slow = { ...options, latencyMs: { minMs: 2, maxMs: 2 } };
   const clients = { clients: 0, clientsMax: hostActors.length };
   const world = new World({ seed: 1, nodes: ['n1'], options: slow, ...clients });

@@ -1,3 +1,7 @@
+/**
+ * Tests `lostCalls()`, the simulator's check for calls that ended with an unknown outcome, or whose
+ * client session was dropped, without a fault or limit that explains it.
+ */
 import test from 'ava';
 import { lostCalls } from '../../../src/lab/sim/checks/lost-calls.js';
 import { base, crash } from '../../mutation/plan.js';
@@ -10,7 +14,7 @@ const crowded = { bounds: { allBytes: 64, silenceMs: 1_000 }, requestTimeoutMs: 
 const faults = [crash(0, 100, 'n1')];
 const jumps = [{ at: 0, until: 1, fault: { kind: 'clock-jump', nodes: 'all', byMs: 60_000 } }];
 
-test('a run with tiny limits may lose a call only for a reason that the limits explain', (t) => {
+test('an unknown outcome or a dropped session is a violation unless a fault or a small limit explains it', (t) => {
   const cases = [
     [{}, {}, undefined],
     [{}, { unknown: 1 }, unknown],

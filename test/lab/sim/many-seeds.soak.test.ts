@@ -1,4 +1,6 @@
-/** The swarm finds nothing, on all cores. */
+/**
+ * Tests many randomly generated fault scenarios in the deterministic simulator, using all cores.
+ */
 import { availableParallelism } from 'node:os';
 import test from 'ava';
 import { Piscina } from 'piscina';
@@ -9,26 +11,29 @@ import { seedsOf } from '../../support/seeds.js';
 
 const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
 
-test.serial('nothing breaks in the seeds of this run, nor in one that has failed', async (t) => {
-  const threads = availableParallelism();
-  const pool = new Piscina({
-    filename,
-    name: 'runScenario',
-    maxThreads: threads,
-    idleTimeout: 1e4,
-  });
-  t.teardown(() => pool.destroy());
-  const seeds = seedsOf('swarm', { quick: 10, full: 1_200, first: 12 }).values();
+test.serial(
+  'new and previously failing seeds violate no invariant, stay linearizable and make progress',
+  async (t) => {
+    const threads = availableParallelism();
+    const pool = new Piscina({
+      filename,
+      name: 'runScenario',
+      maxThreads: threads,
+      idleTimeout: 1e4,
+    });
+    t.teardown(() => pool.destroy());
+    const seeds = seedsOf('swarm', { quick: 10, full: 1_200, first: 12 }).values();
 
-  const lane = async (): Promise<void> => {
-    for (const seed of seeds) {
-      t.timeout(hangMs);
-      const { violation, verdict, counts }: RunResult = await pool.run(drawScenario(seed));
+    const lane = async (): Promise<void> => {
+      for (const seed of seeds) {
+        t.timeout(hangMs);
+        const { violation, verdict, counts }: RunResult = await pool.run(drawScenario(seed));
 
-      t.is(violation, undefined, `seed ${seed}`);
-      t.is(verdict, 'linearizable', `seed ${seed}`);
-      t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
-    }
-  };
-  await Promise.all(Array.from({ length: threads }, lane));
-});
+        t.is(violation, undefined, `seed ${seed}`);
+        t.is(verdict, 'linearizable', `seed ${seed}`);
+        t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
+      }
+    };
+    await Promise.all(Array.from({ length: threads }, lane));
+  },
+);

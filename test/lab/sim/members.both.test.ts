@@ -1,4 +1,7 @@
-/** Changes of members, step by step, on real replicas under virtual time. */
+/**
+ * Tests membership changes step by step, on real replicas in virtual time. References such as
+ * "openraft #808" are bug reports from other projects, whose situations the tests reproduce.
+ */
 import type { ExecutionContext } from 'ava';
 import { Caller } from '../../../src/lab/faults/caller.js';
 import { convergenceProblem, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
@@ -53,34 +56,37 @@ async function start(t: ExecutionContext, size: number, options: ScenarioOptions
   return lab;
 }
 
-test.serial('members and sessions survive two compactions and a restart', async (t) => {
-  const { world, at, agree, answer, change, until } = await start(t, 3, small);
-  const [{ store, clock }] = world.clients;
-  const pay = { op: 'increment', key: 'sum', value: 5, writeName: 'payment' } as const;
-  await change({ voters: [world.addNode().id], learners: [world.addNode().id], gone: ['n3'] });
-  const first = await answer(new Caller(store, clock).execute(pay, {}));
-  const { log } = world.slots.withId('n2').storage;
-  for (let round = 0; round < 2; round += 1) {
-    const { lastIndex } = log;
-    for (let count = 0; count < 500 && log.firstIndex <= lastIndex; count += 1) {
-      await answer(world.set('k', 'x'.repeat(2_000), {}));
+test.serial(
+  'the membership and the deduplication of retried writes survive two log compactions and a restart',
+  async (t) => {
+    const { world, at, agree, answer, change, until } = await start(t, 3, small);
+    const [{ store, clock }] = world.clients;
+    const pay = { op: 'increment', key: 'sum', value: 5, writeName: 'payment' } as const;
+    await change({ voters: [world.addNode().id], learners: [world.addNode().id], gone: ['n3'] });
+    const first = await answer(new Caller(store, clock).execute(pay, {}));
+    const { log } = world.slots.withId('n2').storage;
+    for (let round = 0; round < 2; round += 1) {
+      const { lastIndex } = log;
+      for (let count = 0; count < 500 && log.firstIndex <= lastIndex; count += 1) {
+        await answer(world.set('k', 'x'.repeat(2_000), {}));
+      }
+      t.true(log.firstIndex > lastIndex);
     }
-    t.true(log.firstIndex > lastIndex);
-  }
-  await agree();
+    await agree();
 
-  world.restart(['n2']);
+    world.restart(['n2']);
 
-  t.deepEqual(at('n2').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: ['n5'] });
-  t.deepEqual(at('n2').raft.membership, at('n1').raft.membership);
-  await agree();
-  world.transferLeadership('n2');
-  await until(() => world.status().leaderId === 'n2');
-  const again = await answer(new Caller(store, clock).execute(pay, {}));
-  t.is(first.answer.type, 'ok');
-  t.deepEqual(again.answer, first.answer);
-  t.is(await answer(world.get('sum', {})), 5);
-});
+    t.deepEqual(at('n2').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: ['n5'] });
+    t.deepEqual(at('n2').raft.membership, at('n1').raft.membership);
+    await agree();
+    world.transferLeadership('n2');
+    await until(() => world.status().leaderId === 'n2');
+    const again = await answer(new Caller(store, clock).execute(pay, {}));
+    t.is(first.answer.type, 'ok');
+    t.deepEqual(again.answer, first.answer);
+    t.is(await answer(world.get('sum', {})), 5);
+  },
+);
 
 for (const { size, gone, voters } of [
   { size: 3, gone: ['n1', 'n2'], voters: ['n3', 'n4', 'n5'] },
@@ -88,89 +94,101 @@ for (const { size, gone, voters } of [
 ]) {
   for (const restartsLeader of [false, true]) {
     const how = restartsLeader ? 'a later leader' : 'the same leader';
-    test.serial(`the way to ${voters} waits for its new voters, with ${how} @slow`, async (t) => {
-      const { world, at, agree, answer, begin, change, cut, pass } = await start(t, size);
-      await answer(world.set('k', 0, {}));
-      const added = [world.addNode().id, world.addNode().id];
-      await change({ learners: added });
-      await agree();
-      const { commitIndex, currentTerm } = at('n1').raft;
+    test.serial(
+      `a change to the voters ${voters} commits nothing while the new voters are unreachable, and then completes under ${how} @slow`,
+      async (t) => {
+        const { world, at, agree, answer, begin, change, cut, pass } = await start(t, size);
+        await answer(world.set('k', 0, {}));
+        const added = [world.addNode().id, world.addNode().id];
+        await change({ learners: added });
+        await agree();
+        const { commitIndex, currentTerm } = at('n1').raft;
 
-      const partition = cut(added);
-      const attempt = begin({ voters: added, gone });
-      await pass(50);
-      world.operators.end(attempt);
-      const write = world.set('k', 1, {});
-      await world.flushPromises();
-      await pass(50);
-      if (restartsLeader) world.restart(['n1']);
-      await pass(2_000);
+        const partition = cut(added);
+        const attempt = begin({ voters: added, gone });
+        await pass(50);
+        world.operators.end(attempt);
+        const write = world.set('k', 1, {});
+        await world.flushPromises();
+        await pass(50);
+        if (restartsLeader) world.restart(['n1']);
+        await pass(2_000);
 
-      t.like(at('n1').raft.configuration, { voters });
-      t.is(at('n1').raft.configuration.outgoing.length, size);
-      t.is(world.invariants.clusterHistory.commitIndex, commitIndex);
-      t.is(at('n1').raft.currentTerm > currentTerm, restartsLeader);
-      partition.release();
-      await answer(write);
-      await agree();
-      t.deepEqual(world.members.ids, voters);
-      for (const id of voters) t.deepEqual(at(id).raft.configuration, { voters, learners: [] });
-      t.is(await answer(world.get('k', {})), 1);
-    });
+        t.like(at('n1').raft.configuration, { voters });
+        t.is(at('n1').raft.configuration.outgoing.length, size);
+        t.is(world.invariants.clusterHistory.commitIndex, commitIndex);
+        t.is(at('n1').raft.currentTerm > currentTerm, restartsLeader);
+        partition.release();
+        await answer(write);
+        await agree();
+        t.deepEqual(world.members.ids, voters);
+        for (const id of voters) t.deepEqual(at(id).raft.configuration, { voters, learners: [] });
+        t.is(await answer(world.get('k', {})), 1);
+      },
+    );
   }
 }
 
-test.serial('a learner that missed its promotion votes, and never campaigns', async (t) => {
-  const { world, at, agree, change, cut, pass, until } = await start(t, 2);
-  const learner = world.addNode();
-  await change({ learners: ['n3'] });
-  await agree();
-  const partition = cut(['n3']);
-  await change({ voters: ['n3'] });
-  const term = at('n1').raft.currentTerm;
+test.serial(
+  'a learner that missed its promotion still votes, but never starts an election',
+  async (t) => {
+    const { world, at, agree, change, cut, pass, until } = await start(t, 2);
+    const learner = world.addNode();
+    await change({ learners: ['n3'] });
+    await agree();
+    const partition = cut(['n3']);
+    await change({ voters: ['n3'] });
+    const term = at('n1').raft.currentTerm;
 
-  world.crash(['n1']);
-  learner.act(({ raft }) => raft.step({ kind: 'timeout-now', from: 'n1', to: 'n3', term }));
-  learner.act(({ raft }) => raft.campaign());
-  await pass(2_000);
-  t.is(leaderOf(world.nodes), undefined);
-  partition.release();
-  await until(() => leaderOf(world.nodes));
+    world.crash(['n1']);
+    learner.act(({ raft }) => raft.step({ kind: 'timeout-now', from: 'n1', to: 'n3', term }));
+    learner.act(({ raft }) => raft.campaign());
+    await pass(2_000);
+    t.is(leaderOf(world.nodes), undefined);
+    partition.release();
+    await until(() => leaderOf(world.nodes));
 
-  t.deepEqual(at('n3').raft.configuration.learners, ['n3']);
-  t.is(at('n3').replica.gauges.campaigns, 0);
-  t.is(world.invariants.clusterHistory.voteOf('n3', at('n2').raft.currentTerm), 'n2');
-  t.is(world.status().leaderId, 'n2');
-});
+    t.deepEqual(at('n3').raft.configuration.learners, ['n3']);
+    t.is(at('n3').replica.gauges.campaigns, 0);
+    t.is(world.invariants.clusterHistory.voteOf('n3', at('n2').raft.currentTerm), 'n2');
+    t.is(world.status().leaderId, 'n2');
+  },
+);
 
-test.serial('a new node gets the slot and the actor of a removed one, not its name', async (t) => {
-  const { world, agree, answer, change } = await start(t, 3);
-  await answer(world.set('k', 1, {}));
-  await change({ gone: ['n1'] });
-  await agree();
+test.serial(
+  'a new node reuses the slot and actor id of a removed node, but gets a new name',
+  async (t) => {
+    const { world, agree, answer, change } = await start(t, 3);
+    await answer(world.set('k', 1, {}));
+    await change({ gone: ['n1'] });
+    await agree();
 
-  const node = world.addNode();
-  await change({ voters: [node.id] });
+    const node = world.addNode();
+    await change({ voters: [node.id] });
 
-  t.like(node.row, { id: 'n4', slot: 0, actor: 1, incarnationsBefore: 1 });
-  t.is(await answer(world.get('k', { node: 'n4' })), 1);
-});
+    t.like(node.row, { id: 'n4', slot: 0, actor: 1, incarnationsBefore: 1 });
+    t.is(await answer(world.get('k', { node: 'n4' })), 1);
+  },
+);
 
-test.serial('settle() of a named write for a removed node asks in the named session', async (t) => {
-  const { world, agree, answer, change } = await start(t, 3);
-  await answer(world.set('other', 1, {}));
-  world.crash(['n3']);
-  const options = { node: 'n3', once: { session: 'payment', serial: 1 } };
-  const error = await answer(world.set('k', 1, options).catch((reason) => reason));
-  await change({ gone: ['n3'] });
-  await agree();
+test.serial(
+  "settle() checks the write's own named session, even after the node that it was sent to is removed",
+  async (t) => {
+    const { world, agree, answer, change } = await start(t, 3);
+    await answer(world.set('other', 1, {}));
+    world.crash(['n3']);
+    const options = { node: 'n3', once: { session: 'payment', serial: 1 } };
+    const error = await answer(world.set('k', 1, options).catch((reason) => reason));
+    await change({ gone: ['n3'] });
+    await agree();
 
-  // The first write of the usual session has the number 1, too.
-  t.like(await answer(error.settle()), { done: false });
-  t.is(await answer(world.get('k', {})), undefined);
-});
+    // The first write of the client's default session also has the serial number 1.
+    t.like(await answer(error.settle()), { done: false });
+    t.is(await answer(world.get('k', {})), undefined);
+  },
+);
 
-soak('a node that dies while it gets a snapshot can be removed (openraft #808)', async (t) => {
+soak('a node that crashes while receiving a snapshot can be removed (openraft #808)', async (t) => {
   const { world, at, agree, answer, change, until } = await start(t, 3, small);
   world.crash(['n3']);
   for (let count = 0; count < 60; count += 1) {
@@ -200,37 +218,44 @@ soak('a new member that never responds does not delay any write (EastGuard #150)
   t.deepEqual(at('n1').raft.configuration, { voters: ['n1', 'n2', 'n3'], learners: ['n4'] });
 });
 
-soak('of two removals at two leaders, one is taken back (hydro #3192)', async (t) => {
-  const { world, at, agree, begin, change, cut, pass, until } = await start(t, 4);
-  const partition = cut(['n1']);
-  const first = begin({ gone: ['n2'] });
-  await until(() => at('n1').raft.configuration.outgoing);
-  world.operators.end(first);
-  await until(() => world.status().leaderId !== 'n1');
+soak(
+  "if an isolated old leader and a new leader each remove a node, the old leader's change is rolled back (hydro #3192)",
+  async (t) => {
+    const { world, at, agree, begin, change, cut, pass, until } = await start(t, 4);
+    const partition = cut(['n1']);
+    const first = begin({ gone: ['n2'] });
+    await until(() => at('n1').raft.configuration.outgoing);
+    world.operators.end(first);
+    await until(() => world.status().leaderId !== 'n1');
 
-  await change({ gone: ['n3'] });
-  await pass(100);
-  partition.release();
+    await change({ gone: ['n3'] });
+    await pass(100);
+    partition.release();
 
-  await agree();
-  t.deepEqual(at('n1').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: [] });
-  t.is(world.reached.get('change taken back'), 1);
-});
+    await agree();
+    t.deepEqual(at('n1').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: [] });
+    t.is(world.reached.get('change taken back'), 1);
+  },
+);
 
-soak('fifteen nodes keep their key while twenty leaders are replaced in turn', async (t) => {
-  const { world, agree, answer, change, until } = await start(t, 3, small);
-  const make = (count: number): string[] => Array.from({ length: count }, () => world.addNode().id);
-  await answer(world.set('k', 1, {}));
-  await change({ voters: make(6), learners: make(6) });
+soak(
+  'a cluster of fifteen nodes keeps its data while its leader is replaced twenty times',
+  async (t) => {
+    const { world, agree, answer, change, until } = await start(t, 3, small);
+    const make = (count: number): string[] =>
+      Array.from({ length: count }, () => world.addNode().id);
+    await answer(world.set('k', 1, {}));
+    await change({ voters: make(6), learners: make(6) });
 
-  for (let round = 0; round < 20; round += 1) {
-    t.timeout(hangMs);
-    await change({ voters: make(1), gone: [world.status().leaderId] });
-    await until(() => world.nodes.length === 15 && leaderOf(world.nodes));
-  }
-  await agree();
+    for (let round = 0; round < 20; round += 1) {
+      t.timeout(hangMs);
+      await change({ voters: make(1), gone: [world.status().leaderId] });
+      await until(() => world.nodes.length === 15 && leaderOf(world.nodes));
+    }
+    await agree();
 
-  t.is(world.nodes.length, 15);
-  t.is(world.slots.ever.length, 35);
-  t.is(await answer(world.get('k', { node: 'n35' })), 1);
-});
+    t.is(world.nodes.length, 15);
+    t.is(world.slots.ever.length, 35);
+    t.is(await answer(world.get('k', { node: 'n35' })), 1);
+  },
+);

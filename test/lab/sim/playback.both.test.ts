@@ -1,4 +1,8 @@
-/** Needs threads: what is played back was recorded on them. */
+/**
+ * Tests `balsa sim playback`, which replays a run of a real cluster from its input logs. An input
+ * log (`.tape` file), written with the `recordTo` option, contains everything that one node
+ * received.
+ */
 import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -71,7 +75,7 @@ function withHeldWrites(line: LoggedLine): LoggedLine {
   return { ...line, record: { ...line.record, time } };
 }
 
-/** What the recording of a whole run has to show. */
+/** Asserts that the dashboard recording of a playback shows the elections and the crash. */
 async function checkRecording(t: ExecutionContext, lines: readonly LoggedLine[]): Promise<void> {
   const probe = new PlaybackProbe();
   await playBack(lines, probe);
@@ -84,12 +88,12 @@ async function checkRecording(t: ExecutionContext, lines: readonly LoggedLine[])
   const appends = events.flatMap((event) => {
     return event.kind === 'message' && event.type === 'AppendEntries' ? event : [];
   });
-  // Nothing was lost but what was on its way to or from the node that crashed.
+  // The only lost messages are those in flight to or from the node that crashed.
   const arrived = appends.filter(({ until }) => until !== null);
   t.true(arrived.length > 0.8 * appends.length, `${arrived.length} of ${appends.length}`);
 }
 
-test('a run on threads plays back turn by turn, crashes and all, and the command says so @slow', async (t) => {
+test('a run with a crash and a leadership transfer replays identically, and altered input logs are detected @slow', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);
@@ -172,7 +176,7 @@ function without(line: number): (text: string) => string {
       .join('\n');
 }
 
-test('an input log that is damaged, of another run or no input log at all is bad input @slow', async (t) => {
+test('playback exits with RAFT_INVALID_TAPE for a damaged input log or logs from different runs, but accepts a truncated one @slow', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   const [one, other, copy] = ['one', 'other', 'copy'].map((name) => join(directory, name));
@@ -194,7 +198,7 @@ test('an input log that is damaged, of another run or no input log at all is bad
     t.regex(stderr, message, name);
   }
   t.regex((await played('')).stderr, /RAFT_INVALID_TAPE: No input log has a complete line/);
-  // What a thread leaves that is killed while it writes, or before.
+  // A thread that is killed leaves a log whose last line is either cut off or complete.
   for (const [text, exitCode] of [
     [whole.slice(0, -9), 0],
     [whole, 0],
@@ -225,7 +229,7 @@ test("a directory that cannot hold a run's input logs is rejected before any nod
   }
 });
 
-test('a directory without input logs is bad input', async (t) => {
+test('playback of a directory without input logs exits with code 2', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
 

@@ -1,11 +1,14 @@
-/** The disks of a whole cluster, under virtual time. */
+/**
+ * Tests that a simulated cluster on disk stays consistent through power failures and silent data
+ * corruption.
+ */
 import test from 'ava';
 import type { FaultSpec } from '../../../src/lab/faults/fault.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 
-/** A scenario of three nodes on disks, with this for all that goes wrong. */
+/** A scenario of three nodes on disk, whose only faults are those that `faultsOf` returns. */
 function onDisks(seed: number, faultsOf: (at: number) => FaultSpec): Scenario {
   const { options, ...scenario } = drawScenario(seed);
   const { syncMs: _none, ...rest } = options;
@@ -23,7 +26,7 @@ function onDisks(seed: number, faultsOf: (at: number) => FaultSpec): Scenario {
   };
 }
 
-test('power lost for all nodes at any change of their disks: no write is lost (pitfall 38)', async (t) => {
+test('no acknowledged write is lost when all nodes lose power at an arbitrary disk operation (pitfall 38)', async (t) => {
   let lost = 0;
   for (let seed = 0; seed < 12; seed += 1) {
     const scenario = onDisks(seed, (round) => ({
@@ -41,7 +44,7 @@ test('power lost for all nodes at any change of their disks: no write is lost (p
   t.true(lost > 60, `power was lost ${lost} times`);
 });
 
-test('bits that flip on a minority of the disks spread to nobody (pitfall 38)', async (t) => {
+test("bit flips on one node's disk are detected, and do not spread to the other nodes (pitfall 38)", async (t) => {
   let refused = 0;
   for (let seed = 0; seed < 10; seed += 1) {
     const scenario = onDisks(seed, () => ({ kind: 'rot', nodes: 'n2', loses: 'bit' }));

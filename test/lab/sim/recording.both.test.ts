@@ -1,3 +1,7 @@
+/**
+ * Tests `recordScenario()`, which runs a simulator scenario and produces a recording of it for the
+ * dashboard.
+ */
 import { MemberNarrator } from '../../../src/lab/recording/members.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
@@ -9,7 +13,7 @@ import { soak, test } from '../../support/soak.js';
 const scenario = drawScenario(7);
 const run = lazy(() => recordScenario(7, scenario));
 
-soak('a seed goes the same way whether it is recorded or not', async (t) => {
+soak('recording a scenario does not change its trace', async (t) => {
   const recorded = await run();
   const { digest } = await runScenario(scenario);
 
@@ -24,7 +28,7 @@ test('the recording of a seed shows its nodes, logs, messages, faults and calls 
   const last = projector.sceneAt(projector.endsAt);
   const nodes = [...last.nodes.values()];
   t.deepEqual([...last.nodes.keys()].sort(), recording.nodes);
-  // After the faults the cluster has come to rest.
+  // The cluster has converged after the faults.
   t.deepEqual([...last.faults], []);
   t.is(nodes.filter(({ role }) => role === 'leader').length, 1);
   t.is(new Set(nodes.map(({ lastLogIndex }) => lastLogIndex)).size, 1);
@@ -38,7 +42,7 @@ test('the recording of a seed shows its nodes, logs, messages, faults and calls 
   t.true(lost.length > 0);
 });
 
-soak('the recording of a seed with changes has the members of each moment', async (t) => {
+soak('the recording of a node replacement shows each step of the membership change', async (t) => {
   const faults = [
     { at: 500, until: scenario.safetyMs, fault: { kind: 'change', add: 1, nodes: 'n2' } },
   ] as const;
@@ -66,7 +70,7 @@ soak('the recording of a seed with changes has the members of each moment', asyn
   t.deepEqual([...projector.sceneAt(projector.endsAt).nodes.keys()].sort(), ['n1', 'n3', 'n4']);
 });
 
-test('every won election names the leader that its term has in the end', async (t) => {
+test('the recording has one "won" event for each election in the run', async (t) => {
   const { recording, counts } = await run();
 
   const won = recording.events.filter((event) => event.kind === 'election' && event.step === 'won');

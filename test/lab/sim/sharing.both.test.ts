@@ -1,9 +1,12 @@
-/** Seeds run the real peers, gateway and takeover of a shared store. */
+/**
+ * Tests a store that several processes share, by running its real code, including host failover, on
+ * a simulated machine with random faults.
+ */
 import test from 'ava';
 import { seedsOf } from '../../support/seeds.js';
 import { runSeeds, runSharingSeed } from './sharing/simulation.js';
 
-test('a shared store keeps its promises under seeds @slow', async (t) => {
+test('a shared store stays linearizable and violates no invariant through faults and host failovers @slow', async (t) => {
   t.timeout(3_600_000);
   const reached = new Set<string>();
 
@@ -19,7 +22,7 @@ test('a shared store keeps its promises under seeds @slow', async (t) => {
   t.true(reached.has('takeover') && reached.has('lock taken'));
 });
 
-test('a seed of a shared store runs the same way each time @slow', async (t) => {
+test('the same seed produces the same run of a shared store @slow', async (t) => {
   const task = { firstSeed: 2, count: 1 };
 
   t.deepEqual(await runSeeds(task), await runSeeds(task));

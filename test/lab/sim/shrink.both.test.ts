@@ -1,3 +1,7 @@
+/**
+ * Tests shrinking, which reduces a failed simulator scenario to a minimal one that violates the
+ * same invariant, and tests the regression test and timeline that are generated from the result.
+ */
 import { existsSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import { testSource, timelineOf } from '../../../src/lab/sim/report.js';
@@ -26,7 +30,7 @@ const nothing: Omit<RunResult, 'violation'> = {
   },
 };
 
-/** A world in which exactly the scenarios that `breaks` says break something. */
+/** A fake simulator in which a scenario fails if and only if `breaks` returns true. */
 function world(breaks: (scenario: Scenario) => boolean) {
   return (scenario: Scenario): Promise<RunResult> =>
     Promise.resolve(
@@ -36,7 +40,7 @@ function world(breaks: (scenario: Scenario) => boolean) {
     );
 }
 
-test('what does not matter is left out: calls, faults, nodes, clients, time', async (t) => {
+test('shrinking removes the calls, faults, nodes and clients that the failure does not need', async (t) => {
   const drawn = drawScenario(34);
   const culprit = drawn.operations[Math.floor(drawn.operations.length / 2)];
   const fault = drawn.faults.at(-1);
@@ -57,7 +61,7 @@ test('what does not matter is left out: calls, faults, nodes, clients, time', as
   t.true((shrunk?.scenario.safetyMs ?? 0) <= drawn.safetyMs);
 });
 
-test('shrinking keeps the tiny limit that matters, and the limit that it depends on', async (t) => {
+test('shrinking keeps the small limit that causes the failure, and the limit that it depends on', async (t) => {
   const { options, ...drawn } = drawScenario(1);
   const needed = { reportWindowBytes: 200, confirmBytes: 50 };
   const bounds = { pageLooksMax: 1, ...needed, batchMax: 2 };
@@ -69,11 +73,11 @@ test('shrinking keeps the tiny limit that matters, and the limit that it depends
   t.deepEqual(shrunk?.scenario.options.bounds, needed);
 });
 
-test('a scenario that breaks nothing cannot be shrunk', async (t) => {
+test('shrinkScenario() returns undefined for a scenario that passes', async (t) => {
   t.is(await shrinkScenario(drawScenario(1), { run: world(() => false) }), undefined);
 });
 
-test('a smaller scenario that breaks another invariant is another bug', async (t) => {
+test('a smaller scenario is discarded if it violates a different invariant', async (t) => {
   const drawn = drawScenario(34);
   const run = (scenario: Scenario): Promise<RunResult> => {
     const invariant = scenario.operations.length === drawn.operations.length ? 'one' : 'other';
@@ -86,7 +90,7 @@ test('a smaller scenario that breaks another invariant is another bug', async (t
   t.is(shrunk?.scenario.faults.length, 0);
 });
 
-test('no more runs are spent than allowed', async (t) => {
+test('shrinking makes at most runsMax runs', async (t) => {
   let runs = 0;
   const run = world(() => {
     runs += 1;
@@ -99,32 +103,35 @@ test('no more runs are spent than allowed', async (t) => {
   t.is(shrunk?.runs, runs);
 });
 
-soak('a real run is shrunk to a scenario, a test and a timeline that show the same', async (t) => {
-  const drawn = drawScenario(2);
-  const crash = { at: 5, until: drawn.safetyMs, fault: { kind: 'crash', nodes: 'all' } } as const;
-  const scenario = { ...drawn, faults: [...drawn.faults, crash], livenessMs: 5 };
+soak(
+  'a real failure shrinks to a scenario, a generated test and a timeline that all show the same violation',
+  async (t) => {
+    const drawn = drawScenario(2);
+    const crash = { at: 5, until: drawn.safetyMs, fault: { kind: 'crash', nodes: 'all' } } as const;
+    const scenario = { ...drawn, faults: [...drawn.faults, crash], livenessMs: 5 };
 
-  const shrunk = await shrinkScenario(scenario, { runsMax: 200 });
+    const shrunk = await shrinkScenario(scenario, { runsMax: 200 });
 
-  t.truthy(shrunk);
-  if (shrunk === undefined) return;
-  t.deepEqual((await runScenario(shrunk.scenario)).violation, shrunk.violation);
-  t.true(shrunk.scenario.operations.length < drawn.operations.length / 4);
-  const source = testSource(2, shrunk.scenario, shrunk.violation);
-  const [, text = ''] = /const scenario: Scenario = (\{.*?\n\});\n/s.exec(source) ?? [];
-  const written = runInNewContext(`JSON.stringify(${text})`) as string;
-  t.deepEqual(JSON.parse(written), JSON.parse(JSON.stringify(shrunk.scenario)));
-  t.regex(source, /Violated the invariant 'the cluster comes to rest/);
-  const timeline = await timelineOf(2, shrunk.scenario);
-  t.regex(
-    timeline,
-    /^Timeline of seed 2 after shrinking \(nodes: \d+, .*\nViolated the invariant 'the cluster comes/,
-  );
-  t.regex(await timelineOf(2, scenario), /fault \d+ begins: .*"crash","nodes":"all"\} \(n1 /);
-  t.regex(timeline, /violation: the cluster comes to rest.*\n.* {2}then n1 /);
-});
+    t.truthy(shrunk);
+    if (shrunk === undefined) return;
+    t.deepEqual((await runScenario(shrunk.scenario)).violation, shrunk.violation);
+    t.true(shrunk.scenario.operations.length < drawn.operations.length / 4);
+    const source = testSource(2, shrunk.scenario, shrunk.violation);
+    const [, text = ''] = /const scenario: Scenario = (\{.*?\n\});\n/s.exec(source) ?? [];
+    const written = runInNewContext(`JSON.stringify(${text})`) as string;
+    t.deepEqual(JSON.parse(written), JSON.parse(JSON.stringify(shrunk.scenario)));
+    t.regex(source, /Violated the invariant 'the cluster comes to rest/);
+    const timeline = await timelineOf(2, shrunk.scenario);
+    t.regex(
+      timeline,
+      /^Timeline of seed 2 after shrinking \(nodes: \d+, .*\nViolated the invariant 'the cluster comes/,
+    );
+    t.regex(await timelineOf(2, scenario), /fault \d+ begins: .*"crash","nodes":"all"\} \(n1 /);
+    t.regex(timeline, /violation: the cluster comes to rest.*\n.* {2}then n1 /);
+  },
+);
 
-test('the imports of a shrunk test resolve in test/lab/sim/', (t) => {
+test('the imports of a generated test resolve from test/lab/sim/', (t) => {
   const violation = { invariant: 'election safety', text: 'two leaders' } as never;
 
   const source = testSource(1, drawScenario(1), violation);

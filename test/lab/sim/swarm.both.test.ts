@@ -1,3 +1,7 @@
+/**
+ * Tests the simulator's swarm testing, in which each seed generates a scenario with its own mix of
+ * faults, operations and options. The scenarios must be varied and valid, and must pass.
+ */
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
@@ -6,43 +10,46 @@ import { soak, test } from '../../support/soak.js';
 
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 
-soak('nothing breaks in the first seeds, and they come to every kind of trouble', async (t) => {
-  const missing = new Set([
-    'fault: clock-jump',
-    'fault: disk',
-    'fenced write refused',
-    'idempotency key refused',
-    'idempotency key repeated',
-    'late news of a death',
-    'log trimmed',
-    'named write repeated',
-    'power lost',
-    'refused: RAFT_STORAGE_CORRUPT',
-    'refused: RAFT_STORAGE_FAILED',
-    'refused: RAFT_STORAGE_LOST',
-    'quiescence',
-    'settled as done',
-    'settled as not done',
-    'snapshot installed',
-    'partial snapshot made whole',
-    'snapshot taken',
-    'writes held',
-  ]);
+soak(
+  'the first seeds violate no invariant, and together reach every required fault and recovery path',
+  async (t) => {
+    const missing = new Set([
+      'fault: clock-jump',
+      'fault: disk',
+      'fenced write refused',
+      'idempotency key refused',
+      'idempotency key repeated',
+      'late news of a death',
+      'log trimmed',
+      'named write repeated',
+      'power lost',
+      'refused: RAFT_STORAGE_CORRUPT',
+      'refused: RAFT_STORAGE_FAILED',
+      'refused: RAFT_STORAGE_LOST',
+      'quiescence',
+      'settled as done',
+      'settled as not done',
+      'snapshot installed',
+      'partial snapshot made whole',
+      'snapshot taken',
+      'writes held',
+    ]);
 
-  // Seed 12 reaches most of them. More seeds run here only until nothing is missing.
-  for (let seed = 12; missing.size > 0 && seed < 400; seed += 1) {
-    t.timeout(hangMs);
-    const { violation, verdict, counts } = await runScenario(drawScenario(seed));
+    // Seed 12 reaches most of them. More seeds run here only until nothing is missing.
+    for (let seed = 12; missing.size > 0 && seed < 400; seed += 1) {
+      t.timeout(hangMs);
+      const { violation, verdict, counts } = await runScenario(drawScenario(seed));
 
-    t.is(violation, undefined, `seed ${seed}`);
-    t.is(verdict, 'linearizable', `seed ${seed}`);
-    t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
-    for (const what of Object.keys(counts.reached)) missing.delete(what);
-  }
-  t.deepEqual([...missing], []);
-});
+      t.is(violation, undefined, `seed ${seed}`);
+      t.is(verdict, 'linearizable', `seed ${seed}`);
+      t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
+      for (const what of Object.keys(counts.reached)) missing.delete(what);
+    }
+    t.deepEqual([...missing], []);
+  },
+);
 
-soak('nothing breaks in a seed that comes to most kinds of trouble', async (t) => {
+soak('seed 12, which reaches most fault and recovery paths, violates no invariant', async (t) => {
   const { violation, verdict, counts } = await runScenario(drawScenario(12));
 
   t.is(violation, undefined);
@@ -50,7 +57,7 @@ soak('nothing breaks in a seed that comes to most kinds of trouble', async (t) =
   t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0);
 });
 
-test('the swarm draws every kind of fault, size and option', (t) => {
+test('400 seeds generate every kind of fault, partition, cluster size and operation', (t) => {
   const distinct = (of: (scenario: Scenario) => readonly unknown[]): unknown[] =>
     [...new Set(scenarios.flatMap(of))].sort();
 
@@ -114,7 +121,7 @@ test('the swarm draws every kind of fault, size and option', (t) => {
   t.true(scenarios.some(({ clockRates }) => clockRates.some((rate) => rate !== 1)));
 });
 
-test('disks that lie or are lost belong to a minority, and no other one is missed', (t) => {
+test('silent corruption and data loss affect only a minority of disks, and never coincide with an absent node', (t) => {
   let seen = 0;
   for (const { seed, nodes, absent, faults } of scenarios) {
     const harmed = faults.flatMap(({ fault }) => {
@@ -132,7 +139,7 @@ test('disks that lie or are lost belong to a minority, and no other one is misse
 
 test('all values in a scenario are distinct, so a read identifies the write that it saw', (t) => {
   for (const { operations } of scenarios) {
-    // The repeats of a named write are the same write.
+    // Retries of a named write count as one write.
     const writes = new Map(
       operations.map((one, position) => [one.writeName ?? position, one.value]),
     );
@@ -142,7 +149,7 @@ test('all values in a scenario are distinct, so a read identifies the write that
   }
 });
 
-test('clocks of a run with lease reads differ by less than the options allow', (t) => {
+test('in scenarios with lease reads, clock drift stays within the configured limit and no clock jumps back', (t) => {
   for (const { seed, operations, clockRates, options, faults } of scenarios) {
     if (!operations.some(({ consistency }) => consistency === 'lease')) continue;
     const fastest = Math.max(...clockRates);
@@ -155,17 +162,20 @@ test('clocks of a run with lease reads differ by less than the options allow', (
   }
 });
 
-soak('a cluster that does not come to rest in time is a violation, and says why', async (t) => {
-  const drawn = drawScenario(1);
-  const crash = { at: 0, until: drawn.safetyMs, fault: { kind: 'crash', nodes: 'all' } } as const;
+soak(
+  'a cluster that does not recover in time after the faults is reported as a violation, with the reason',
+  async (t) => {
+    const drawn = drawScenario(1);
+    const crash = { at: 0, until: drawn.safetyMs, fault: { kind: 'crash', nodes: 'all' } } as const;
 
-  const { violation } = await runScenario({ ...drawn, faults: [crash], livenessMs: 10 });
+    const { violation } = await runScenario({ ...drawn, faults: [crash], livenessMs: 10 });
 
-  t.is(violation?.invariant, 'the cluster comes to rest after the faults');
-  t.regex(violation?.text ?? '', /ms after the last fault: there is no leader/);
-});
+    t.is(violation?.invariant, 'the cluster comes to rest after the faults');
+    t.regex(violation?.text ?? '', /ms after the last fault: there is no leader/);
+  },
+);
 
-soak('a fault that has nobody to act on is passed over', async (t) => {
+soak('a fault aimed at the leader is skipped if there is no leader yet', async (t) => {
   const lines: string[] = [];
   const transfer = { at: 0, until: 1, fault: { kind: 'crash', nodes: 'leader' } } as const;
 

@@ -1,3 +1,7 @@
+/**
+ * Tests `verdictOf()`, with which the simulator checks a run's history for linearizability and
+ * describes a failure.
+ */
 import test from 'ava';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import { verdictOf } from '../../../src/lab/sim/checks/verdict.js';
@@ -14,11 +18,11 @@ function history(read: string): HistoryEvent[] {
   ];
 }
 
-test('a read that sees what was acknowledged before is linearizable', (t) => {
+test('a history in which a read returns the last acknowledged write is linearizable', (t) => {
   t.deepEqual(verdictOf(history('new')), { verdict: 'linearizable' });
 });
 
-test('a read that sees what nobody wrote is illegal, and the verdict names it', (t) => {
+test('a read of a value that was never written is illegal, and the message names that read', (t) => {
   const { verdict, text } = verdictOf(history('old'));
 
   t.is(verdict, 'illegal');

@@ -1,3 +1,7 @@
+/**
+ * Tests the simulator's transport and clocks. Messages travel as frames on two lanes of limited
+ * capacity, `control` and `bulk`. A node gets a new incarnation number each time it restarts.
+ */
 import test from 'ava';
 import type { SimFrame } from '../../../src/lab/sim/inbox.js';
 import { Inbox } from '../../../src/lab/sim/inbox.js';
@@ -75,7 +79,7 @@ test('frames of one link keep their order, whatever their latencies', (t) => {
   t.deepEqual(kinds(bench), [1, 2, 3]);
 });
 
-test('rules of the network act on frames: loss, delay, copies', (t) => {
+test('network rules drop, duplicate and delay frames', (t) => {
   const bench = createBench();
   const { network } = bench.wiring;
   const wire = bench.wiring.wire(1, 2);
@@ -94,7 +98,7 @@ test('rules of the network act on frames: loss, delay, copies', (t) => {
   t.deepEqual(kinds(bench), [2, 2, 3]);
 });
 
-test('a frame with a flipped bit is lost, as one whose checksum is wrong', (t) => {
+test('a corrupted frame is dropped, as if its checksum had failed', (t) => {
   const bench = createBench();
   using _rule = bench.wiring.network.install({ effect: { kind: 'corrupt' } });
 
@@ -104,7 +108,7 @@ test('a frame with a flipped bit is lost, as one whose checksum is wrong', (t) =
   t.deepEqual(bench.arrived, []);
 });
 
-test('frames of, and for, an incarnation that is gone do not arrive (pitfall 41)', (t) => {
+test('frames from or to an earlier incarnation of a restarted node are dropped (pitfall 41)', (t) => {
   const bench = createBench([5, 5]);
   bench.wiring.wire(1, 2).send('control', 1, Buffer.alloc(8), 0);
   bench.wiring.wire(2, 1).send('control', 2, Buffer.alloc(8), 0);
@@ -115,7 +119,7 @@ test('frames of, and for, an incarnation that is gone do not arrive (pitfall 41)
   t.deepEqual(bench.arrived, []);
 });
 
-test('nothing is sent to who is dead', (t) => {
+test('send() to a dead node returns false, with the reason "dead"', (t) => {
   const { wiring } = createBench();
   wiring.space.setIncarnation(2, 0);
   const wire = wiring.wire(1, 2);
@@ -124,7 +128,7 @@ test('nothing is sent to who is dead', (t) => {
   t.is(wire.refusal, 'dead');
 });
 
-test('a lane takes no more than it holds until something of it was read or lost', (t) => {
+test('a full lane rejects frames until earlier ones have been read or lost', (t) => {
   const bench = createBench();
   const wire = bench.wiring.wire(1, 2);
   const inbox = new Inbox();
@@ -145,14 +149,14 @@ test('a lane takes no more than it holds until something of it was read or lost'
   t.true(wire.send('bulk', 7, Buffer.alloc(200), 0));
 });
 
-test('one frame always fits', (t) => {
+test('an empty lane accepts one frame even if it exceeds the capacity', (t) => {
   const { wiring } = createBench();
 
   t.true(wiring.wire(1, 100).send('control', 1, Buffer.alloc(500), 0));
   t.false(wiring.wire(1, 100).send('control', 1, Buffer.alloc(1), 0));
 });
 
-test('an inbox hands out control frames first, and keeps the bulk of who is held', (t) => {
+test('an inbox delivers control frames first, and keeps bulk frames from a held sender until it is released', (t) => {
   const bench = createBench();
   const inbox = new Inbox();
   bench.wiring.wire(1, 2).send('bulk', 1, Buffer.alloc(8), 0);
@@ -172,7 +176,7 @@ test('an inbox hands out control frames first, and keeps the bulk of who is held
   t.deepEqual(read, [3, 1, 2]);
 });
 
-test('virtual time jumps from one appointment to the next, in order, and a disposed one is none', (t) => {
+test('virtual timers fire in order of their due time, and a disposed timer does not fire', (t) => {
   const time = new VirtualTime();
   const seen: string[] = [];
   const note = (name: string) => (): number => seen.push(`${name} ${time.nowMs()}`);
@@ -189,7 +193,7 @@ test('virtual time jumps from one appointment to the next, in order, and a dispo
   t.is(time.nextMs, Number.POSITIVE_INFINITY);
 });
 
-test('the clock of a node runs at its own rate, and jumps', (t) => {
+test("a node's clock can run at a different rate than virtual time, and can jump", (t) => {
   const time = new VirtualTime();
   const clock = new LocalClock(time, 1.25);
   time.advanceTo(100);

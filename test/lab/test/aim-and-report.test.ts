@@ -1,6 +1,6 @@
 /**
- * Tests that `simulate` reaches the middle of a loop and the start of a transaction, counts only
- * the outcomes that really happened, and lists polls and unanswered calls readably.
+ * Tests where `simulate()` injects its faults, such as in the middle of a loop or at the start of a
+ * transaction, and how it reports the calls and their outcomes.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,19 +24,19 @@ function looping(optionsOf: (round: number) => object) {
   };
 }
 
-test('the one round of a loop that omits an option gets one of the first faults', async (t) => {
+test('a loop iteration that alone omits the once option is hit by a fault within three seeds', async (t) => {
   const program = looping((round) => (round === 17 ? {} : { once: `${round}` }));
 
   t.is((await failureOf({ seeds: 3, shrink: false }, program)).cause.code, 'ERR_ASSERTION');
 });
 
-test('a bug in a round that looks like the others is found, and shrunk to one fault @slow', async (t) => {
+test('a bug in a loop iteration that looks like all others is found, and shrunk to one fault @slow', async (t) => {
   const program = looping((round) => ({ once: `${round === 17 ? Math.random() : round}` }));
 
   t.is((await failureOf({ seeds: 50 }, program)).faults.length, 1);
 });
 
-test('a lost connection is reported with what really became of a transaction', async (t) => {
+test('coverage counts a lost connection as a lost reply only if the transaction was applied', async (t) => {
   const options = { seeds: 8, faults: ['connection-loss'], checkRepeat: false } as const;
   let applied = 0;
 
@@ -52,7 +52,7 @@ test('a lost connection is reported with what really became of a transaction', a
   t.deepEqual([read.outcomes, write.outcomes], [{}, { 'reply-lost': applied }]);
 });
 
-test('a transfer of leadership is no leader change in a cluster of one node', async (t) => {
+test('in a one-node cluster, a leadership transfer does not count as a fault that reached a call', async (t) => {
   const error = await failureOf({ seeds: 3, size: 1, faults: ['transfer'] }, (sim) =>
     sim.run('a', (store) => store.set('k', 1)),
   );
@@ -60,7 +60,7 @@ test('a transfer of leadership is no leader change in a cluster of one node', as
   t.regex(error.message, /^No random fault reached a store call/);
 });
 
-test('a call that sends no request is not reported as having lost one', async (t) => {
+test('a call that is rejected before sending a request is reported as not reached by any fault', async (t) => {
   const { coverage } = await simulate({ seeds: 6, faults: ['cut-off'] }, (sim) =>
     sim.run('a', async (store) => {
       await store.set('k', 1, { ttlMs: -1 }).catch(ignore);
@@ -71,7 +71,7 @@ test('a call that sends no request is not reported as having lost one', async (t
   t.deepEqual(coverage.unreached, [coverage.calls[0]]);
 });
 
-test('polls share a line, and the call of a crashed client is listed where it began', async (t) => {
+test("the call list merges repeated polls into one line, and lists a crashed client's call where it started", async (t) => {
   const { calls } = await failureOf({ seeds: 1, faults: 'none' }, async (sim) => {
     const crash = (store) => Promise.all([store.set('k', 1), sim.crash('a')]);
     await sim.run('a', crash).catch(ignore);
@@ -88,7 +88,7 @@ test('polls share a line, and the call of a crashed client is listed where it be
   ]);
 });
 
-test('the release of a lock by withLock is listed with the line of withLock', async (t) => {
+test('the call list attributes the lock release of withLock() to the source line of withLock()', async (t) => {
   const { calls } = await failureOf({ seeds: 1, faults: 'none' }, async (sim) => {
     await sim.run('a', (store) => store.withLock('cron', ignore));
     throw new Error('list the calls');
@@ -99,7 +99,7 @@ test('the release of a lock by withLock is listed with the line of withLock', as
   t.is(release, lock);
 });
 
-test('a call of a cache counts once, and control characters in its name are escaped', async (t) => {
+test("a cache call is counted once, and control characters in the cache's name are escaped", async (t) => {
   const load = (sim: Sim) =>
     sim.run('a', (store) =>
       openCache(store, 'a\x1b\n', { bytesMax: 2 ** 20 }).getOrLoad('k', () => 1),
@@ -113,7 +113,7 @@ test('a call of a cache counts once, and control characters in its name are esca
   t.deepEqual(plain(calls), [" a a\\u001b\\u000a.getOrLoad('k'): 1"]);
 });
 
-test('a client is paused before the reads of a transaction that usually writes nothing', async (t) => {
+test('a client can be paused just before a read-only transaction, which exposes a race', async (t) => {
   const check = async (store) => {
     const before = await store.get('k');
     await store.transaction(async (tx) => assert.equal(await tx.get('k'), before));

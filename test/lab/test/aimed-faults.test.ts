@@ -1,4 +1,7 @@
-/** Tests that `simulate` aims its faults at a program's calls, and reports what they reached. */
+/**
+ * Tests that `simulate()` aims its faults at the application's store calls, and that its coverage
+ * report shows which outcomes (such as a lost request or a lost reply) each call experienced.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -17,7 +20,7 @@ async function greet(sim: Sim) {
     .catch(ignore);
 }
 
-test('each call gets every outcome that it can have in production @slow', async (t) => {
+test('within 30 seeds, a set and a get each experience every outcome that is possible in production @slow', async (t) => {
   const { coverage } = await simulate({ seeds: 30, faults: 'all' }, greet);
 
   const [set, get] = coverage.calls;
@@ -71,7 +74,7 @@ test('the first seeds inject one fault each, and later ones combine several @slo
   t.true(Math.min(...later) >= 1 && Math.max(...later) > 1, later.join());
 });
 
-test('every seed has a fault, even with a TTL of a year and sleeps of a day @slow', async (t) => {
+test('every seed injects a fault, even if the test has a one-year TTL and sleeps for days @slow', async (t) => {
   const { faults } = await simulate({ seeds: 14 }, (sim) =>
     sim.run('a', async (store) => {
       await sleep(86_400_000);
@@ -84,7 +87,7 @@ test('every seed has a fault, even with a TTL of a year and sleeps of a day @slo
   t.is(total(faults), 14);
 });
 
-test('a pause lasts until a client that sleeps for an hour has written', async (t) => {
+test('a client pause can last long enough for another client to write an hour later', async (t) => {
   const append = (name: string) => async (store) => {
     await store.set('log', [...((await store.get('log')) ?? []), name]);
   };
@@ -97,7 +100,7 @@ test('a pause lasts until a client that sleeps for an hour has written', async (
   t.regex(error.faults.join(), /client 'a' is paused \(for .* (minutes|hours)\)/);
 });
 
-test("'all' crashes clients, and the default does not @slow", async (t) => {
+test("faults: 'all' crashes clients, but faults: 'default' does not @slow", async (t) => {
   async function transfer(sim: Sim) {
     const move = (store) => store.increment('ann', -10).then(() => store.increment('bob', 10));
     await sim.run('bank', move).catch(ignore);
@@ -139,7 +142,7 @@ test('a run in which no fault reaches a call fails, unless faults are turned off
   t.like(await simulate({ seeds: 2, faults: 'none' }, read), { seeds: 2 });
 });
 
-test('one seed reaches a call, even if a skewed clock is the most promising fault', async (t) => {
+test('a single seed still faults a call when the test uses the clock, which makes clock skew a likely choice', async (t) => {
   const { coverage } = await simulate({ seeds: 1, retry: true }, (sim) =>
     sim.run('a', (store) => store.set('seen', Date.now())),
   );
@@ -147,7 +150,7 @@ test('one seed reaches a call, even if a skewed clock is the most promising faul
   t.deepEqual(coverage.unreached, []);
 });
 
-test('the test gets no client fault at a line that it shares with a client', async (t) => {
+test("the test's own calls get no client faults, even on a source line that a client also runs", async (t) => {
   const save = (store) => store.set('k', 1);
 
   const { faults } = await simulate({ seeds: 12, faults: ['client-crash'] }, async (sim) => {
@@ -159,7 +162,7 @@ test('the test gets no client fault at a line that it shares with a client', asy
   t.true(faults['client-crash'] > 0);
 });
 
-test('a failure without faults is reported even if the chosen seed passes', async (t) => {
+test('a failure in the initial run without faults is reported even if the requested seed passes', async (t) => {
   const error = await failureOf({ seed: 2 }, async (sim) => {
     await greet(sim);
     assert.notEqual(sim.seed, 1);

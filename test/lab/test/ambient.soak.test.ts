@@ -1,11 +1,17 @@
-/** Virtual time under the real fakes of Sinon, Vitest and Jest. They come from the registry. */
+/**
+ * Tests that the virtual time of `simulate()` works alongside the fake timers of Sinon, Vitest and
+ * Jest, which the test installs from the npm registry.
+ */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { build } from 'esbuild';
 import { addPackages, emptyProject, type ProjectFiles, run } from '../../package/project.js';
 
-/** Needs `test`, the imports below, and `fakes`: functions that return their undoing. */
+/**
+ * The shared test code. It needs `test`, the imports below, and `fakes`, whose functions each
+ * install fake timers and return a function that removes them.
+ */
 const suite = `
 for (const [name, fake] of Object.entries({ none: () => () => {}, ...fakes })) {
   const under = (title, body) => test(name + ': ' + title, async () => {
@@ -84,7 +90,7 @@ async function project(t: ExecutionContext): Promise<string> {
   return cwd;
 }
 
-test('simulated code is virtual under Sinon, Vitest and Jest, and with two copies of balsa', async (t) => {
+test('simulated code uses virtual time under the fake timers of Sinon, Vitest and Jest, and with two copies of balsa', async (t) => {
   t.timeout(600_000);
   const cwd = await project(t);
 

@@ -1,3 +1,8 @@
+/**
+ * Tests how `simulate()` replaces timers, `Date` and random numbers with virtual ones. The
+ * replacement must apply only to simulated code, coexist with fake timers, and detect real I/O,
+ * which virtual time cannot wait for.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { pbkdf2, randomBytes, randomUUID } from 'node:crypto';
@@ -45,25 +50,28 @@ for (const [title, run] of Object.entries(cases)) {
   });
 }
 
-test.serial('functions that a module has kept or imported by name are virtual', async (t) => {
-  const work = async (): Promise<unknown[]> => {
-    await importedSleep(hourMs);
-    await kept.required(hourMs);
-    await kept.promisified(hourMs);
-    await new Promise((resolve) => kept.setTimeout(resolve, hourMs));
-    await new Promise((resolve) => importedTimeout(resolve, hourMs));
-    await new Promise((resolve) => kept.setImmediate(resolve));
-    return [kept.Date.now(), randomUUID()];
-  };
+test.serial(
+  'timers and Date use virtual time even if they were saved or imported before the simulation started',
+  async (t) => {
+    const work = async (): Promise<unknown[]> => {
+      await importedSleep(hourMs);
+      await kept.required(hourMs);
+      await kept.promisified(hourMs);
+      await new Promise((resolve) => kept.setTimeout(resolve, hourMs));
+      await new Promise((resolve) => importedTimeout(resolve, hourMs));
+      await new Promise((resolve) => kept.setImmediate(resolve));
+      return [kept.Date.now(), randomUUID()];
+    };
 
-  const first = await simulated(work);
+    const first = await simulated(work);
 
-  t.is(first[0], startMs + 5 * hourMs);
-  t.deepEqual(await simulated(work), first);
-  t.not(randomUUID(), randomUUID());
-});
+    t.is(first[0], startMs + 5 * hourMs);
+    t.deepEqual(await simulated(work), first);
+    t.not(randomUUID(), randomUUID());
+  },
+);
 
-test.serial('dates from inside and outside are of one class', async (t) => {
+test.serial('dates created inside and outside a simulation have the same Date class', async (t) => {
   const outer = new Date(startMs);
 
   const inner = await simulated(() => {
@@ -100,7 +108,7 @@ test.serial(
   },
 );
 
-test.serial("balsa's own clock is real, also if simulated code calls it", async (t) => {
+test.serial("balsa's systemClock uses real time, even when simulated code calls it", async (t) => {
   const installation = installAmbient();
   t.teardown(installation[Symbol.dispose]);
   const world = new SmallWorld();
@@ -115,20 +123,23 @@ test.serial("balsa's own clock is real, also if simulated code calls it", async 
   t.is(world.timers.size, 0);
 });
 
-test.serial('a real timer can be cleared inside, and a virtual one outside', async (t) => {
-  const real = setTimeout(() => t.fail('the real one has fired'), 1);
-  const world = new SmallWorld();
+test.serial(
+  'a real timer can be cleared inside a simulation, and a virtual timer outside',
+  async (t) => {
+    const real = setTimeout(() => t.fail('the real one has fired'), 1);
+    const world = new SmallWorld();
 
-  const virtual = await world.run(() => {
-    clearTimeout(real);
-    return setTimeout(() => {}, 1);
-  });
-  await wait(2);
+    const virtual = await world.run(() => {
+      clearTimeout(real);
+      return setTimeout(() => {}, 1);
+    });
+    await wait(2);
 
-  t.is(world.timers.size, 1);
-  clearTimeout(virtual);
-  t.is(world.timers.size, 0);
-});
+    t.is(world.timers.size, 1);
+    clearTimeout(virtual);
+    t.is(world.timers.size, 0);
+  },
+);
 
 test.serial('a real timer that simulated code refreshes stays real', async (t) => {
   let fired = (): void => {};
@@ -143,37 +154,43 @@ test.serial('a real timer that simulated code refreshes stays real', async (t) =
   t.is(world.timers.size, 0);
 });
 
-test.serial('timers that a seed leaves behind are not in the lists of Node.js', async (t) => {
-  const left = await simulated(() => [setInterval(() => {}, 1), setTimeout(() => {}, 1)]);
+test.serial(
+  "timers that a simulation leaves pending are not registered in Node.js's timer lists",
+  async (t) => {
+    const left = await simulated(() => [setInterval(() => {}, 1), setTimeout(() => {}, 1)]);
 
-  t.deepEqual(
-    left.map((timer) => Reflect.get(timer, '_idleNext')),
-    [null, null],
-  );
-});
+    t.deepEqual(
+      left.map((timer) => Reflect.get(timer, '_idleNext')),
+      [null, null],
+    );
+  },
+);
 
 for (const [name, fake] of Object.entries(fakers)) {
-  test.serial(`a neighbour may install and remove fakes of ${name} at any time`, async (t) => {
-    const before = globals();
-    const running = simulated(async () => {
-      for (let count = 0; count < 40; count++) await wait(hourMs);
-      return [Date.now(), process.hrtime()[0]];
-    });
-    for (let count = 0; count < 10; count++) {
-      const fakes = fake();
-      setTimeout(() => t.fail('the fake was not used'), 1);
-      await new Promise<void>((resolve) => nextTick(resolve));
-      fakes[Symbol.dispose]();
-      await new Promise<void>((resolve) => nextTick(resolve));
-    }
+  test.serial(
+    `another test can install and remove ${name} fake timers while a simulation runs`,
+    async (t) => {
+      const before = globals();
+      const running = simulated(async () => {
+        for (let count = 0; count < 40; count++) await wait(hourMs);
+        return [Date.now(), process.hrtime()[0]];
+      });
+      for (let count = 0; count < 10; count++) {
+        const fakes = fake();
+        setTimeout(() => t.fail('the fake was not used'), 1);
+        await new Promise<void>((resolve) => nextTick(resolve));
+        fakes[Symbol.dispose]();
+        await new Promise<void>((resolve) => nextTick(resolve));
+      }
 
-    t.deepEqual(await running, [startMs + 40 * hourMs, 40 * 3_600]);
-    await wait(2);
-    t.deepEqual(globals(), before);
-  });
+      t.deepEqual(await running, [startMs + 40 * hourMs, 40 * 3_600]);
+      await wait(2);
+      t.deepEqual(globals(), before);
+    },
+  );
 
   test.serial(
-    `fakes of ${name} that outlast a simulation put back the real functions`,
+    `removing ${name} fake timers after a simulation has finished restores the real globals`,
     async (t) => {
       const before = globals();
 
@@ -191,17 +208,20 @@ for (const [name, fake] of Object.entries(fakers)) {
   );
 }
 
-test.serial('a rejection outside a simulation still reaches its listeners', (t) => {
-  const installation = installAmbient();
-  t.teardown(installation[Symbol.dispose]);
-  const others = process.listeners('unhandledRejection');
-  process.removeAllListeners('unhandledRejection');
-  t.teardown(() => others.map((other) => process.on('unhandledRejection', other)));
+test.serial(
+  "an unhandled rejection outside a simulation still reaches the process's listeners",
+  (t) => {
+    const installation = installAmbient();
+    t.teardown(installation[Symbol.dispose]);
+    const others = process.listeners('unhandledRejection');
+    process.removeAllListeners('unhandledRejection');
+    t.teardown(() => others.map((other) => process.on('unhandledRejection', other)));
 
-  void Promise.reject('beside');
+    void Promise.reject('beside');
 
-  return once(process, 'unhandledRejection').then(([reason]) => t.is(reason, 'beside'));
-});
+    return once(process, 'unhandledRejection').then(([reason]) => t.is(reason, 'beside'));
+  },
+);
 
 const realWork: [string, () => Promise<unknown>][] = [
   ['file I/O', () => files.readFile(thisFile)],
@@ -216,7 +236,7 @@ const realWork: [string, () => Promise<unknown>][] = [
 ];
 
 test.serial(
-  'real asynchronous work is reported with its call site until it finishes',
+  'real I/O, crypto, child processes and threads inside a simulation are reported with their call site',
   async (t) => {
     for (const [what, work] of realWork) {
       const world = new SmallWorld();
@@ -229,23 +249,29 @@ test.serial(
   },
 );
 
-test.serial('a socket is real work until it is closed', async (t) => {
-  const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1');
-  t.teardown(() => server.close());
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  const world = new SmallWorld();
+test.serial(
+  'a real socket works inside a simulation, and is reported with its call site',
+  async (t) => {
+    const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1');
+    t.teardown(() => server.close());
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const world = new SmallWorld();
 
-  const chunks = await world.run(() => connect(port, '127.0.0.1').toArray());
+    const chunks = await world.run(() => connect(port, '127.0.0.1').toArray());
 
-  t.is(chunks.join(''), 'hello');
-  t.regex(world.begun[0] ?? '', /^a socket \(at ambient\.test/);
-});
+    t.is(chunks.join(''), 'hello');
+    t.regex(world.begun[0] ?? '', /^a socket \(at ambient\.test/);
+  },
+);
 
-test.serial('a synchronous call does not count as real work to wait for', async (t) => {
-  const world = new SmallWorld();
+test.serial(
+  'synchronous I/O and crypto calls are not reported as real asynchronous work',
+  async (t) => {
+    const world = new SmallWorld();
 
-  await world.run(() => [readFileSync(thisFile), randomBytes(8), gzipSync('text')]);
+    await world.run(() => [readFileSync(thisFile), randomBytes(8), gzipSync('text')]);
 
-  t.deepEqual(world.begun, []);
-});
+    t.deepEqual(world.begun, []);
+  },
+);

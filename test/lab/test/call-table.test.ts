@@ -1,4 +1,7 @@
-/** The simulator finds the keys, values and options of a call by the table of methods. */
+/**
+ * Tests how `simulate()` extracts the keys, values and options from a store call, and how it copies
+ * the arguments of a call that it delays.
+ */
 import test from 'ava';
 import { codecs } from '../../../src/api/codec.js';
 import { writtenKeys } from '../../../src/lab/test/calls/call.js';
@@ -7,7 +10,7 @@ import { copyArguments } from '../../../src/lab/test/calls/held-calls.js';
 
 const call = (method: string, ...args: unknown[]) => ({ method, args });
 
-test('the keys of a write are known, unless it has a range, an iterator or code', (t) => {
+test("writtenKeys() lists the keys of a write, or returns 'all' for a range, an iterator or a transaction", (t) => {
   const steps = [call('check', { key: 'x' }), call('set', 'a', 1), call('increment', 'b')];
 
   t.deepEqual(writtenKeys({ ...call('commit'), steps }), ['a', 'b']);
@@ -20,21 +23,21 @@ test('the keys of a write are known, unless it has a range, an iterator or code'
   t.is(writtenKeys({ ...call('transaction', () => {}), steps }), 'all');
 });
 
-test('the written values are those of set, cas and setMany', (t) => {
+test('valuesOf() returns the values that set, cas and setMany write, and none for increment', (t) => {
   t.deepEqual(valuesOf(call('set', 'a', 1)), [1]);
   t.deepEqual(valuesOf(call('cas', 'a', 1, 2)), [2]);
   t.deepEqual(valuesOf(call('setMany', Object.entries({ a: 1, b: 2 }))), [1, 2]);
   t.deepEqual(valuesOf(call('increment', 'a', 5)), []);
 });
 
-test('a command of a machine is not taken for the options of its call', (t) => {
+test('a state machine command is not mistaken for the options of submit()', (t) => {
   const options = { timeoutMs: 5 };
 
   t.is(argumentOf(call('submit', 'jobs', options), 'options'), undefined);
   t.is(argumentOf(call('submit', 'jobs', 1, options), 'options'), options);
 });
 
-test('a held call keeps its keys and values as they were', (t) => {
+test('copyArguments() protects a delayed call from later changes to its keys and values', (t) => {
   const [keys, value] = [new Set(['a']), { n: 1 }];
 
   const copies = [call('deleteMany', keys), call('setMany', [['a', value]])].map((held) =>
@@ -46,7 +49,7 @@ test('a held call keeps its keys and values as they were', (t) => {
   t.deepEqual(copies, [[['a']], [[['a', { n: 1 }]]]]);
 });
 
-test('a held call keeps the bytes of its range, its fingerprint and its list of locks', (t) => {
+test("copyArguments() also copies a range's bytes, an idempotency fingerprint and a list of locks", (t) => {
   const lock = { name: 'l' };
   const newArguments = () => [
     { prefix: Uint8Array.of(1) },

@@ -1,4 +1,7 @@
-/** A seed never passes without a check. */
+/**
+ * Tests that `simulate()` cannot pass by accident. Stores that the application opens are simulated,
+ * and a seed fails if it uses a real store, waits for real I/O or misses a `sometimes()` condition.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +14,7 @@ import { byHand, failureOf, twoCount } from './programs.js';
 
 const seeds = seedsOf('simulated programs', { quick: 3, full: 2_000 });
 
-test('every way to open a store gives a simulated one', async (t) => {
+test('inside simulate(), openStore(), createCluster() and connect() all return a simulated store', async (t) => {
   const ways: (() => Promise<Store>)[] = [
     () => openStore(),
     () => openStore('./never-made'),
@@ -55,20 +58,23 @@ test('a store opened with custom options is subject to the faults of its client'
   });
 });
 
-sized('with retry, no fault reaches a program, wherever the option is given @slow', async (t) => {
-  const open = async () =>
-    (await openStore('./data', { shared: true, retry: true })).increment('n');
+sized(
+  'faults cause no errors if retry is set, whether in simulate() or in openStore() @slow',
+  async (t) => {
+    const open = async () =>
+      (await openStore('./data', { shared: true, retry: true })).increment('n');
 
-  await simulateEach(
-    { seeds, retry: true },
-    twoCount((store) => store.increment('n')),
-  );
-  await simulateEach({ seeds }, twoCount(open));
+    await simulateEach(
+      { seeds, retry: true },
+      twoCount((store) => store.increment('n')),
+    );
+    await simulateEach({ seeds }, twoCount(open));
 
-  t.pass();
-});
+    t.pass();
+  },
+);
 
-test('a call to a live store fails the seed, and does not arrive @slow', async (t) => {
+test('a call to a real store fails the seed, and is not executed @slow', async (t) => {
   await using live = await createCluster({ size: 1 });
   await using client = await connect(await live.port());
   const bound = client.set.bind(client);
@@ -95,7 +101,7 @@ test('a call to a live store fails the seed, and does not arrive @slow', async (
   t.deepEqual([await live.get('k'), count], [undefined, 1]);
 });
 
-test('a store that a module keeps from one run to the next is named', async (t) => {
+test('using a store that was kept from an earlier run fails, and the error names the call', async (t) => {
   let kept: Store | undefined;
 
   const error = await failureOf({ faults: 'none' }, (sim) =>
@@ -108,7 +114,7 @@ test('a store that a module keeps from one run to the next is named', async (t) 
   t.regex(error.message, /kept from an earlier simulation run, for get\('k'\)/);
 });
 
-test('work that still waits for the outside fails a seed that would pass', async (t) => {
+test('real file I/O that is still pending at the end fails an otherwise passing seed', async (t) => {
   const error = await failureOf({}, (sim) =>
     sim.run('a', () => Promise.race([readFile(new URL(import.meta.url)), sleep(5_000)])),
   );
@@ -116,7 +122,7 @@ test('work that still waits for the outside fails a seed that would pass', async
   t.regex(error.cause.message, /outside the simulation: file I\/O \(at checked/);
 });
 
-test('sometimes counts the seeds that meet a condition, and fails if none does', async (t) => {
+test('sometimes() counts the seeds that meet a condition, and fails the test if none does', async (t) => {
   const options = { seeds: 4, faults: 'none' } as const;
 
   const report = await simulate(options, ({ sometimes, seed }) => {

@@ -1,3 +1,7 @@
+/**
+ * Tests the faults that a `simulate()` test can inject explicitly, such as `cutOff()`, `pause()`,
+ * `crash()` and `loseReply()`, and how they combine with random faults.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +12,7 @@ import { soak, test } from '../../support/soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, persist } from './programs.js';
 
-test('a client that is cut off reads nothing, and loses its lock after its ttlMs @slow', async (t) => {
+test('a client that is cut off cannot read, and loses its lock after ttlMs @slow', async (t) => {
   await byHand(async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
     const beganMs = performance.now();
@@ -31,7 +35,7 @@ test('a client that is cut off reads nothing, and loses its lock after its ttlMs
   });
 });
 
-test('a brief fault costs no lease, also if two overlap', async (t) => {
+test('overlapping faults that are shorter than ttlMs do not cost a client its lock', async (t) => {
   await byHand(async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
     sim.cutOff('a', { forMs: 300 });
@@ -45,7 +49,7 @@ test('a brief fault costs no lease, also if two overlap', async (t) => {
   });
 });
 
-test('a paused holder does not know of its loss, and its write arrives late', async (t) => {
+test('a paused client learns that it lost its lock only on resuming, and its pending write arrives late', async (t) => {
   await byHand(async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
     const late = sim.run('a', (store) => store.set('owner', 'a'));
@@ -63,7 +67,7 @@ test('a paused holder does not know of its loss, and its write arrives late', as
   });
 });
 
-test('a write whose reply is lost is done, and settle() finds that out', async (t) => {
+test('a write whose reply is lost fails with the outcome unknown, and settle() reports that it was applied', async (t) => {
   await byHand(async (sim) => {
     await sim.run('a', async (store) => {
       sim.loseReply('a');
@@ -78,7 +82,7 @@ test('a write whose reply is lost is done, and settle() finds that out', async (
   });
 });
 
-test('terminated leases lose their keys, and their holder is notified', async (t) => {
+test("endLeases() deletes the leased keys and aborts the lease's signal", async (t) => {
   await byHand(async (sim) => {
     const lease = await sim.run('a', (store) => store.lease());
     await sim.run('a', (store) => store.set('alive', 1, { leaseId: lease.id }));
@@ -91,7 +95,7 @@ test('terminated leases lose their keys, and their holder is notified', async (t
   });
 });
 
-test('a compaction fails a watch that starts at an earlier revision', async (t) => {
+test('after compact(), a watch from an earlier revision fails with RAFT_COMPACTED', async (t) => {
   await byHand(async (sim) => {
     await sim.compact();
     const { revision } = await sim.cluster.set('x', 1);
@@ -105,7 +109,7 @@ test('a compaction fails a watch that starts at an earlier revision', async (t) 
   });
 });
 
-test('a client that crashes runs no finally, and its name can run again', async (t) => {
+test('a crashed client runs no finally blocks, and can be started again under the same name', async (t) => {
   await byHand(async (sim) => {
     const running = sim.run('a', async (store) => {
       await store.lock('cron', { ttlMs: 500 });
@@ -123,7 +127,7 @@ test('a client that crashes runs no finally, and its name can run again', async 
   });
 });
 
-test('a cut outlasts a crash, and a run that waits for a pause keeps its context', async (t) => {
+test('a client stays cut off after a crash, and a run that a pause delays keeps its async context', async (t) => {
   await byHand(async (sim) => {
     await sim.run('a', countOnce);
     const cut = sim.cutOff('a');
@@ -140,7 +144,7 @@ test('a cut outlasts a crash, and a run that waits for a pause keeps its context
   });
 });
 
-test('faults hit a store that is used after its run @slow', async (t) => {
+test("random faults also affect a client's store that is used after sim.run() has returned @slow", async (t) => {
   const { faults } = await simulate({ seeds: 10, faults: ['lost-reply'] }, async (sim) => {
     await countOnce(await sim.run('a', (store) => store));
   });
@@ -148,24 +152,27 @@ test('faults hit a store that is used after its run @slow', async (t) => {
   t.true(Number(faults['lost-reply']) > 0);
 });
 
-soak('a transaction under faults has its ranges and increments', async (t) => {
-  const book = (guest: string) => (store: Client) => {
-    const code = async (tx) => {
-      if ((await tx.count({ prefix: 'seat/' })) < 2) tx.set(`seat/${guest}`, true);
-      tx.increment('requests');
+soak(
+  'transactions with range reads and increments give correct results when replies are lost',
+  async (t) => {
+    const book = (guest: string) => (store: Client) => {
+      const code = async (tx) => {
+        if ((await tx.count({ prefix: 'seat/' })) < 2) tx.set(`seat/${guest}`, true);
+        tx.increment('requests');
+      };
+      return persist(() => store.transaction(code, { once: guest }));
     };
-    return persist(() => store.transaction(code, { once: guest }));
-  };
 
-  await simulate({ seeds: 3, faults: ['lost-reply'] }, async ({ run }) => {
-    await Promise.all(['a', 'b', 'c'].map((guest) => run(guest, book(guest))));
+    await simulate({ seeds: 3, faults: ['lost-reply'] }, async ({ run }) => {
+      await Promise.all(['a', 'b', 'c'].map((guest) => run(guest, book(guest))));
 
-    const look = (tx) => Promise.all([tx.count({ prefix: 'seat/' }), tx.get('requests')]);
-    t.deepEqual(await run('d', (store) => persist(() => store.transaction(look))), [2, 3]);
-  });
-});
+      const look = (tx) => Promise.all([tx.count({ prefix: 'seat/' }), tx.get('requests')]);
+      t.deepEqual(await run('d', (store) => persist(() => store.transaction(look))), [2, 3]);
+    });
+  },
+);
 
-test('drawn faults leave a node alone that the test has crashed or paused @slow', async (t) => {
+test('random faults do not revive a node that the test has crashed or paused @slow', async (t) => {
   for (const [kind, state] of [
     ['crash', 'down'],
     ['pause', 'paused'],
@@ -183,7 +190,7 @@ test('drawn faults leave a node alone that the test has crashed or paused @slow'
   }
 });
 
-test('clients crash by a seed when that is asked for @slow', async (t) => {
+test("faults: ['client-crash'] crashes clients at random, and the report counts the crashes @slow", async (t) => {
   let crashes = 0;
   const options = { seeds: 20, faults: ['client-crash'], checkRepeat: false } as const;
   const report = await simulate(options, async (sim) => {
@@ -194,25 +201,28 @@ test('clients crash by a seed when that is asked for @slow', async (t) => {
   t.deepEqual(report.faults, { 'client-crash': crashes });
 });
 
-soak("the test's own calls and watches never fail, whatever is drawn", async (t) => {
-  const seeds = seedsOf('simulated programs', { quick: 3, full: 150 });
-  await simulateEach({ seeds }, async ({ run, cluster }) => {
-    const changes = cluster.watch('own');
-    const work = run('a', async (store) => {
-      for (let serial = 1; serial <= 10; serial += 1) await countOnce(store, serial);
+soak(
+  'calls and watches on sim.cluster never fail, whichever random faults are injected',
+  async (t) => {
+    const seeds = seedsOf('simulated programs', { quick: 3, full: 150 });
+    await simulateEach({ seeds }, async ({ run, cluster }) => {
+      const changes = cluster.watch('own');
+      const work = run('a', async (store) => {
+        for (let serial = 1; serial <= 10; serial += 1) await countOnce(store, serial);
+      });
+      for (let round = 1; round <= 10; round += 1) {
+        await cluster.transaction(async (tx) =>
+          tx.set('own', ((await tx.get<number>('own')) ?? 0) + 1),
+        );
+        t.is(await cluster.get('own'), round);
+        t.false((await changes.next()).done);
+      }
+      await work;
     });
-    for (let round = 1; round <= 10; round += 1) {
-      await cluster.transaction(async (tx) =>
-        tx.set('own', ((await tx.get<number>('own')) ?? 0) + 1),
-      );
-      t.is(await cluster.get('own'), round);
-      t.false((await changes.next()).done);
-    }
-    await work;
-  });
-});
+  },
+);
 
-test('a test without named clients gets faults of nodes', async (t) => {
+test('a test without named clients gets only node faults', async (t) => {
   const { faults } = await simulate(
     { seeds: 8, faults: ['crash', 'cut-off'] },
     async ({ cluster }) => {
@@ -223,7 +233,7 @@ test('a test without named clients gets faults of nodes', async (t) => {
   t.deepEqual(Object.keys(faults), ['crash']);
 });
 
-test('faults of nodes by hand wait for a leader, and calls wait for the nodes @slow', async (t) => {
+test("crash('leader') and pause('leader') wait for a leader, and calls wait until a majority is back @slow", async (t) => {
   await byHand(async ({ cluster }) => {
     await cluster.set('n', 0);
     await cluster.crash('all');
@@ -247,7 +257,7 @@ test('faults of nodes by hand wait for a leader, and calls wait for the nodes @s
   });
 });
 
-test('the faults of the network accept names, and silence whom they cut off', async (t) => {
+test('isolate(), partition(), link() and rule() accept client names, and a client that they cut off loses its lock', async (t) => {
   const cuts: ((cluster: SimCluster, leader: string, a: Client) => Fault)[] = [
     (cluster) => cluster.isolate('a'),
     (cluster, _, a) => cluster.isolate(a),
@@ -274,7 +284,7 @@ test('the faults of the network accept names, and silence whom they cut off', as
   }
 });
 
-test('a rule can inspect the content of messages', async (t) => {
+test('a network rule can inspect the content of messages', async (t) => {
   await byHand(async ({ cluster }) => {
     const kinds = new Set();
     const content = (message: unknown) => !kinds.add((message as { kind: string }).kind);
@@ -286,18 +296,23 @@ test('a rule can inspect the content of messages', async (t) => {
   });
 });
 
-soak('many locks that were released or lost under faults leave nothing behind', async (t) => {
-  await simulate({ seeds: 20 }, async (sim) => {
-    const work = (name: string) =>
-      sim.run(name, async (store) => {
-        for (let round = 0; round < 25; round += 1) {
-          const lock = await persist(() => store.lock('x', { ttlMs: 300 })).catch(() => undefined);
-          await lock?.release().catch(() => undefined);
-        }
-      });
-    await Promise.all(['a', 'b', 'c'].map(work));
-    await sleep(30_000);
+soak(
+  'no lock remains held after clients have acquired and released many locks under faults',
+  async (t) => {
+    await simulate({ seeds: 20 }, async (sim) => {
+      const work = (name: string) =>
+        sim.run(name, async (store) => {
+          for (let round = 0; round < 25; round += 1) {
+            const lock = await persist(() => store.lock('x', { ttlMs: 300 })).catch(
+              () => undefined,
+            );
+            await lock?.release().catch(() => undefined);
+          }
+        });
+      await Promise.all(['a', 'b', 'c'].map(work));
+      await sleep(30_000);
 
-    t.deepEqual(await sim.cluster.locks(), []);
-  });
-});
+      t.deepEqual(await sim.cluster.locks(), []);
+    });
+  },
+);

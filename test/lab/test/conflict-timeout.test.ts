@@ -1,4 +1,7 @@
-/** A slow transaction beside plain writes, which never wait for it. */
+/**
+ * Tests the timeout error of a slow transaction that keeps conflicting with another client's plain
+ * writes, which never wait for it.
+ */
 import test from 'ava';
 import { simulate } from '../../../src/lab/test/index.js';
 
@@ -36,33 +39,42 @@ const readRange = (store) =>
     tx.set('keys', keys);
   }, limit);
 
-test.serial('a transaction that times out by conflicts names the busy key @slow', async (t) => {
-  const error = await errorOf(count, readAndWrite);
+test.serial(
+  'a transaction that times out because of conflicts names the contended key @slow',
+  async (t) => {
+    const error = await errorOf(count, readAndWrite);
 
-  t.like(error, { code: 'RAFT_TIMEOUT', details: { key: 'hits' } });
-  t.true(error.details.conflicts > 2);
-  t.regex(error.message, /other writes to the key 'hits'.*tx\.increment.*withLock/);
-});
+    t.like(error, { code: 'RAFT_TIMEOUT', details: { key: 'hits' } });
+    t.true(error.details.conflicts > 2);
+    t.regex(error.message, /other writes to the key 'hits'.*tx\.increment.*withLock/);
+  },
+);
 
-test.serial('or it says that a range was busy @slow', async (t) => {
-  const error = await errorOf(count, readRange);
+test.serial(
+  'a transaction that times out because of conflicts in a range says that a key range was contended @slow',
+  async (t) => {
+    const error = await errorOf(count, readRange);
 
-  t.like(error, { code: 'RAFT_TIMEOUT', details: { key: undefined } });
-  t.regex(error.message, /other writes to a key range.*withLock/);
-});
+    t.like(error, { code: 'RAFT_TIMEOUT', details: { key: undefined } });
+    t.regex(error.message, /other writes to a key range.*withLock/);
+  },
+);
 
-test.serial('each advice of that error lets the transaction commit @slow', async (t) => {
-  const locked = (call) => (store) => store.withLock('hits', call);
-  const slowly = (write) => (store, before) =>
-    store.transaction(async (tx) => {
-      await work();
-      write(tx, before);
-    }, limit);
-  const adds = slowly((tx) => tx.increment('hits'));
-  const copies = slowly((tx, hits) => tx.set('seen', hits ?? 0));
+test.serial(
+  'each remedy that the timeout error suggests lets the transaction commit @slow',
+  async (t) => {
+    const locked = (call) => (store) => store.withLock('hits', call);
+    const slowly = (write) => (store, before) =>
+      store.transaction(async (tx) => {
+        await work();
+        write(tx, before);
+      }, limit);
+    const adds = slowly((tx) => tx.increment('hits'));
+    const copies = slowly((tx, hits) => tx.set('seen', hits ?? 0));
 
-  t.is(await errorOf(count, adds), undefined);
-  t.is(await errorOf(locked(count), locked(readAndWrite)), undefined);
-  t.is(await errorOf(locked(count), locked(readRange)), undefined);
-  t.is(await errorOf(count, async (store) => copies(store, await store.get('hits'))), undefined);
-});
+    t.is(await errorOf(count, adds), undefined);
+    t.is(await errorOf(locked(count), locked(readAndWrite)), undefined);
+    t.is(await errorOf(locked(count), locked(readRange)), undefined);
+    t.is(await errorOf(count, async (store) => copies(store, await store.get('hits'))), undefined);
+  },
+);

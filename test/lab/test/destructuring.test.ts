@@ -1,4 +1,7 @@
-/** The objects that `simulate` and a benchmark pass to a program can be destructured. */
+/**
+ * Tests that the methods of the objects that `simulate()` and benchmarks pass to user code still
+ * work after being destructured.
+ */
 import test from 'ava';
 import { methodTable } from '../../../src/api/method-table.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -10,7 +13,7 @@ import { callDestructured, membersOf, storeCalls } from '../../support/destructu
 const stateMachine = new URL('../../cluster/fixtures/echo-machine.js', import.meta.url);
 const ofClient = [...Object.keys(methodTable), ...membersOf('balsa Client')];
 
-test.serial('every method of the store of sim.run can be destructured', (t) =>
+test.serial('every method of the store that sim.run() provides can be destructured', (t) =>
   virtually(
     ({ sim }) => sim.run('a', (store) => callDestructured(t, store, ofClient, storeCalls)),
     { stateMachine },

@@ -1,4 +1,7 @@
-/** What the notes of a simulation say of a write under a used idempotency key. */
+/**
+ * Tests how `simulate()` handles and reports writes with an idempotency key (the `once` option) or
+ * a lock.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -23,41 +26,47 @@ const writes = [
   (store) => store.transaction((tx) => tx.set('d', 1), { once: 'transaction' }),
 ];
 
-test.serial('each kind of write is marked as a duplicate if and only if it is one', async (t) => {
-  const page = join(directoryOf(t), 'failure.html');
+test.serial(
+  'the failure page marks a write as a duplicate if and only if its idempotency key was already used',
+  async (t) => {
+    const page = join(directoryOf(t), 'failure.html');
 
-  await failureOf({ page, faults: 'none' }, async (sim) => {
-    for (const name of ['first', 'second']) {
-      for (const write of writes) await sim.run(name, write);
-    }
-    throw new Error('wrong');
-  });
+    await failureOf({ page, faults: 'none' }, async (sim) => {
+      for (const name of ['first', 'second']) {
+        for (const write of writes) await sim.run(name, write);
+      }
+      throw new Error('wrong');
+    });
 
-  const marked = /"client":"(\w+)","text":"[^"]*duplicate, nothing changed/g;
-  const clients = Array.from(readFileSync(page, 'utf8').matchAll(marked), ([, client]) => client);
-  t.deepEqual(clients, Array(writes.length).fill('second'));
-});
+    const marked = /"client":"(\w+)","text":"[^"]*duplicate, nothing changed/g;
+    const clients = Array.from(readFileSync(page, 'utf8').matchAll(marked), ([, client]) => client);
+    t.deepEqual(clients, Array(writes.length).fill('second'));
+  },
+);
 
-test.serial("the program's onRepeat is called, and a wrong once keeps its error", async (t) => {
-  await byHand(
-    async ({ cluster }) => {
-      let repeats = 0;
-      const once = { key: 'k', onRepeat: () => (repeats += 1) };
-      for (let call = 0; call < 3; call += 1) await cluster.set('a', 1, { once });
-      const wrong = ['', 7, { key: 'k', onRepeat: 7 }, { key: 'k', ttl: 1 }];
-      const errors = wrong.map((once) => cluster.set('a', 1, { once }).catch((error) => error));
+test.serial(
+  "the application's onRepeat callback is called for each duplicate, and an invalid once option is rejected",
+  async (t) => {
+    await byHand(
+      async ({ cluster }) => {
+        let repeats = 0;
+        const once = { key: 'k', onRepeat: () => (repeats += 1) };
+        for (let call = 0; call < 3; call += 1) await cluster.set('a', 1, { once });
+        const wrong = ['', 7, { key: 'k', onRepeat: 7 }, { key: 'k', ttl: 1 }];
+        const errors = wrong.map((once) => cluster.set('a', 1, { once }).catch((error) => error));
 
-      t.is(repeats, 2);
-      t.deepEqual(
-        (await Promise.all(errors)).map(({ details }) => details.option),
-        ['once', 'once', 'once.onRepeat', 'once.ttl'],
-      );
-    },
-    { seeds: 1 },
-  );
-});
+        t.is(repeats, 2);
+        t.deepEqual(
+          (await Promise.all(errors)).map(({ details }) => details.option),
+          ['once', 'once', 'once.onRepeat', 'once.ttl'],
+        );
+      },
+      { seeds: 1 },
+    );
+  },
+);
 
-test.serial('a failure shows the lock of a call by its name and token', async (t) => {
+test.serial("a failure message shows a call's lock option by its name and token", async (t) => {
   const { message } = await failureOf({ faults: 'none' }, async ({ cluster }) => {
     const lock = await cluster.lock('cron');
     await lock.release();

@@ -1,6 +1,6 @@
 /**
- * Programs that are correct on an embedded store, with tests that passed in release 0.2.0. They use
- * only what that release had, and many of them are wrong on etcd.
+ * Provides applications that are correct on an embedded store, with tests that passed in release
+ * 0.2.0. They use only that release's API, and many of them would be wrong on etcd.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';

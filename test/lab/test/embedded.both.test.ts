@@ -1,4 +1,7 @@
-/** A test of a correct embedded program that passed in an earlier release still passes. */
+/**
+ * Tests that the default faults of `simulate()` cause no false alarms for applications that are
+ * correct on an embedded store and passed in an earlier release.
+ */
 import { seedsOf } from '../../support/seeds.js';
 import { sized } from '../../support/soak.js';
 import { programs } from './embedded-programs.js';
@@ -7,7 +10,7 @@ import { simulateEach } from './many-seeds.js';
 const seeds = seedsOf('simulated programs', { quick: 5, full: 500 });
 
 for (const [title, { options, run }] of Object.entries(programs)) {
-  sized(`no default fault accuses ${title} @slow`, async (t) => {
+  sized(`the default faults cause no false alarm for ${title} @slow`, async (t) => {
     t.is((await simulateEach({ ...options, seeds }, run)).seeds, seeds.length);
   });
 }

@@ -1,4 +1,8 @@
-/** A simulation does what only etcd does, if the program is meant for etcd or the test asks. */
+/**
+ * Tests the four faults with which `simulate()` imitates etcd: clock-skew, connection-loss,
+ * late-expiry and slow-call. They are enabled if the application appears to target etcd, or if the
+ * test asks for them.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect, openStore, type RaftError } from '../../../src/index.js';
@@ -15,30 +19,43 @@ const seeds = seedsOf('simulated programs', { quick: 12, full: 500 });
 
 const ofEtcd = ['clock-skew', 'connection-loss', 'late-expiry', 'slow-call'];
 const withoutLoss = ofEtcd.filter((name) => name !== 'connection-loss');
-/** They would only take time. One stays enabled, because some fault must reach a call. */
+/**
+ * The other faults would only slow the test down. One stays enabled, because some fault must reach
+ * a call.
+ */
 const others = faultNames.filter((name) => !ofEtcd.includes(name) && name !== 'restart');
 const own = (store: Client) => store;
 
 type Open = (store: Client) => Client | Promise<Client>;
 
 const occasions: [string, SimulateOptions, Open, string[]][] = [
-  ['no sign of etcd', {}, own, []],
-  ['a directory', {}, () => openStore('./etcd', { retry: false }), []],
-  ['a list with default', { faults: ['default', 'client-crash'] }, own, []],
-  ['an address of etcd', {}, () => openStore('etcd://db'), ofEtcd],
-  ['an address and options', {}, () => openStore('etcd://db', { prefix: 'a/' }), ofEtcd],
+  ['default options', {}, own, []],
+  ['a store in a directory', {}, () => openStore('./etcd', { retry: false }), []],
+  ['the default faults plus client-crash', { faults: ['default', 'client-crash'] }, own, []],
+  ['an etcd address', {}, () => openStore('etcd://db'), ofEtcd],
+  ['an etcd address and a prefix', {}, () => openStore('etcd://db', { prefix: 'a/' }), ofEtcd],
   ['retry in simulate', { retry: true }, own, withoutLoss],
   ['retry in openStore', {}, () => openStore({ retry: true }), withoutLoss],
   ['retry in connect', {}, () => connect({ retry: true }), withoutLoss],
   ['exactlyOnce', { exactlyOnce: true }, own, withoutLoss],
-  ['the group in a list', { faults: ['default', 'etcd'] }, own, ofEtcd],
-  ['one name in a list', { faults: ['default', 'clock-skew'] }, own, ['clock-skew']],
-  ['a list without all', { faults: ['cut-off'] }, () => openStore('etcd://db'), []],
-  ['the group left out', { faultsExcept: ['etcd'] }, () => openStore('etcd://db'), []],
+  ['the etcd group in faults', { faults: ['default', 'etcd'] }, own, ofEtcd],
+  ['clock-skew in faults', { faults: ['default', 'clock-skew'] }, own, ['clock-skew']],
+  [
+    'an etcd address but only cut-off in faults',
+    { faults: ['cut-off'] },
+    () => openStore('etcd://db'),
+    [],
+  ],
+  [
+    'an etcd address but the etcd group in faultsExcept',
+    { faultsExcept: ['etcd'] },
+    () => openStore('etcd://db'),
+    [],
+  ],
 ];
 
 for (const [title, options, open, expected] of occasions) {
-  test(`with ${title}, seeds draw ${expected.length} of the faults of etcd @slow`, async (t) => {
+  test(`with ${title}, ${expected.length} of the four etcd faults are injected @slow`, async (t) => {
     const faultsExcept = [...others, ...(options.faultsExcept ?? [])];
     const { faults } = await simulate({ ...options, faultsExcept, seeds: 30, size: 1 }, (sim) =>
       sim.run('a', async (given) => {
@@ -54,7 +71,7 @@ for (const [title, options, open, expected] of occasions) {
   });
 }
 
-test('another client comes between two writes of one tick', async (t) => {
+test('slow-call lets another client read between two writes that were started together', async (t) => {
   const error = await failureOf(slow, async (sim) => {
     const sale = sim.run('shop', (store) => Promise.all([store.set('x', 1), store.set('y', 1)]));
     await sim.run('audit', async (store) => {
@@ -69,7 +86,7 @@ test('another client comes between two writes of one tick', async (t) => {
   t.regex(error.faults.join(), /set\('[xy]'\) from client 'shop' is delayed by/);
 });
 
-test('a read overtakes a write that nobody has awaited', async (t) => {
+test('slow-call lets a read overtake a write that was not awaited', async (t) => {
   const error = await failureOf(slow, (sim) =>
     sim.run('a', async (store) => {
       void store.set('x', 1);
@@ -81,34 +98,37 @@ test('a read overtakes a write that nobody has awaited', async (t) => {
   t.is(error.cause.code, 'ERR_ASSERTION');
 });
 
-sized('writes to one key keep their order, and the values of their calls @slow', async (t) => {
-  const report = await simulateEach({ ...slow, seeds }, (sim) =>
-    sim.run('a', async (store) => {
-      const value = { n: 1 };
-      const write = store.atomic().set('k', 3);
-      const calls = [
-        store.set('copy', value),
-        store.setMany([['copies', value]]),
-        store.set('k', 1),
-        store.delete({ prefix: 'k' }),
-        store.setMany(new Map([['k', 2]])),
-        write.commit(),
-        store.cas('k', 3, 4),
-        store.increment(Buffer.from('k')),
-      ];
-      value.n = 2;
-      write.set('later', 1);
-      await Promise.all(calls);
+sized(
+  'under slow-call, writes to one key keep their order and the values that they were called with @slow',
+  async (t) => {
+    const report = await simulateEach({ ...slow, seeds }, (sim) =>
+      sim.run('a', async (store) => {
+        const value = { n: 1 };
+        const write = store.atomic().set('k', 3);
+        const calls = [
+          store.set('copy', value),
+          store.setMany([['copies', value]]),
+          store.set('k', 1),
+          store.delete({ prefix: 'k' }),
+          store.setMany(new Map([['k', 2]])),
+          write.commit(),
+          store.cas('k', 3, 4),
+          store.increment(Buffer.from('k')),
+        ];
+        value.n = 2;
+        write.set('later', 1);
+        await Promise.all(calls);
 
-      const values = await store.getMany(['k', 'copy', 'copies', 'later']);
-      assert.deepEqual(values, [5, { n: 1 }, { n: 1 }, undefined]);
-    }),
-  );
+        const values = await store.getMany(['k', 'copy', 'copies', 'later']);
+        assert.deepEqual(values, [5, { n: 1 }, { n: 1 }, undefined]);
+      }),
+    );
 
-  t.true(Number(report.faults['slow-call']) > 0);
-});
+    t.true(Number(report.faults['slow-call']) > 0);
+  },
+);
 
-sized('a move that is held up keeps its place among the writes of its keys @slow', async (t) => {
+sized('a delayed move() stays in order with the other writes to its keys @slow', async (t) => {
   const report = await simulateEach({ ...slow, seeds }, (sim) =>
     sim.run('a', async (store) => {
       const [, { moved }] = await Promise.all([
@@ -142,7 +162,7 @@ test('a signal immediately aborts a delayed call', async (t) => {
   t.true(Number(report.faults['slow-call']) > 0);
 });
 
-test('a write that loses its connection has the codes and the fates of etcd @slow', async (t) => {
+test("a write that loses its connection fails with etcd's error codes, and is applied immediately, later or never @slow", async (t) => {
   const seen = new Set<string>();
 
   await simulate({ ...losses, seeds: 20 }, (sim) =>
@@ -172,7 +192,7 @@ test('a write that loses its connection has the codes and the fates of etcd @slo
   ]);
 });
 
-test('an application that retries settle() forever is reported as unable to get a result', async (t) => {
+test('calling settle() in an endless loop after a lost connection fails with advice to use exactlyOnce', async (t) => {
   const ask = (error: RaftError): Promise<unknown> => error.settle().catch(() => ask(error));
 
   const error = await failureOf({ ...losses, shrink: false }, (sim) =>
@@ -182,7 +202,7 @@ test('an application that retries settle() forever is reported as unable to get 
   t.regex(error.cause.message, /^Client 'a' keeps calling settle\(\).*exactlyOnce/);
 });
 
-test('no connection is lost with retry, with exactlyOnce, or if the fault is left out', async (t) => {
+test('connection-loss is not injected with retry or exactlyOnce, or if it is listed in faultsExcept', async (t) => {
   const count = twoCount((store: Client) => store.increment('n'));
   const ways = [{ retry: true }, { exactlyOnce: true }, { faultsExcept: losses.faults }];
   await failureOf(losses, count);
@@ -194,7 +214,7 @@ test('no connection is lost with retry, with exactlyOnce, or if the fault is lef
   t.deepEqual(await namesOf({}, twoCount(countOnce)), ['transfer']);
 });
 
-test('a lease may last for whole seconds, and a key still expires on time', async (t) => {
+test("late-expiry rounds a lease's TTL up to whole seconds, but a key's TTL still expires on time", async (t) => {
   const error = await failureOf({ faults: ['late-expiry'] }, async ({ cluster }) => {
     await cluster.atomic().set('k', 1, { ttlMs: 100 }).commit();
     await sleep(101);

@@ -1,4 +1,7 @@
-/** A program that targets etcd meets the same limits and errors in `simulate` as on a real etcd. */
+/**
+ * Tests that an application that targets etcd gets the same limits and errors in `simulate()` as on
+ * a real etcd.
+ */
 import { openStore } from '../../../src/index.js';
 import type { SimulateOptions } from '../../../src/lab/test/index.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
@@ -132,7 +135,7 @@ const cases: [title: string, outcome: unknown, (store) => unknown][] = [
   ),
 ] as never;
 
-/** Runs each case on a store of its own. */
+/** Runs each case on a separate store. */
 async function outcomesOn(url: string, options: object) {
   const outcomes = {};
   for (const [at, [title, , call]] of cases.entries()) {
@@ -157,7 +160,7 @@ async function simulatedOutcomesOn(url: string, options: object) {
   return outcomes;
 }
 
-test('a store with an etcd address has the limits of etcd', async (t) => {
+test("a simulated store with an etcd address enforces etcd's limits on operations, sizes and keys", async (t) => {
   const outcomes = await simulatedOutcomesOn('etcd://db', {});
 
   for (const [title, expected] of cases) t.is(outcomes[title].value, expected, title);
@@ -175,7 +178,7 @@ test("with retry, the error explains why the limit is below etcd's 128", async (
 
 for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
   soakWithEtcd(
-    `results and errors are those of etcd with ${JSON.stringify(options)}`,
+    `with the options ${JSON.stringify(options)}, simulated results and errors equal those of a real etcd`,
     async (t) => {
       const url = urlOf(await etcd());
 
@@ -184,7 +187,7 @@ for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
   );
 }
 
-test('the etcd faults turn on its limits for every client, and retry does not', async (t) => {
+test("the etcd fault group applies etcd's limits to every client, but retry or a single etcd fault does not", async (t) => {
   const occasions: [SimulateOptions, number][] = [
     [{ faults: ['etcd'] }, 128],
     [{ faults: ['etcd'], faultsExcept: ['clock-skew'], retry: true }, 127],

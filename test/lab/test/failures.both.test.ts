@@ -1,3 +1,7 @@
+/**
+ * Tests how `simulate()` reports a failed seed: the error, the shrinking of its faults, the HTML
+ * failure page, and the diagnosis of a test that hangs.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +14,7 @@ import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs
 
 const doubled = twoCount(countBlindly);
 
-test('the error has the seed, the cause and the faults, and its seed repeats it @slow', async (t) => {
+test('the error includes the seed, the cause and the faults, and rerunning that seed reproduces it @slow', async (t) => {
   const error = await failureOf({ faults: ['lost-reply'] }, doubled);
   const again = await failureOf({ faults: ['lost-reply'], seed: error.seed }, doubled);
 
@@ -20,25 +24,28 @@ test('the error has the seed, the cause and the faults, and its seed repeats it 
   t.is(again.message, error.message);
 });
 
-soak('shrinking leaves the one fault that matters, and the last run is that failure', async (t) => {
-  let shrunk = 0;
-  for (let seed = 1; seed <= 100; seed += 1) {
-    let last: unknown;
-    const run = async (sim: Sim) => {
-      last = await doubled(sim).catch((error) => error);
-      if (last) throw last;
-    };
-    const whole = await failureOf({ seed, shrink: false }, run).catch(() => undefined);
-    if (whole === undefined || whole.faults.length < 2) continue;
+soak(
+  'shrinking can reduce several faults to one, and the reported cause comes from the last run',
+  async (t) => {
+    let shrunk = 0;
+    for (let seed = 1; seed <= 100; seed += 1) {
+      let last: unknown;
+      const run = async (sim: Sim) => {
+        last = await doubled(sim).catch((error) => error);
+        if (last) throw last;
+      };
+      const whole = await failureOf({ seed, shrink: false }, run).catch(() => undefined);
+      if (whole === undefined || whole.faults.length < 2) continue;
 
-    const error = await failureOf({ seed }, run);
+      const error = await failureOf({ seed }, run);
 
-    t.is(error.cause, last as never);
-    t.notRegex(error.message, /passed when it was rerun/);
-    if (error.faults.length === 1) shrunk += 1;
-  }
-  t.true(shrunk > 0);
-});
+      t.is(error.cause, last as never);
+      t.notRegex(error.message, /passed when it was rerun/);
+      if (error.faults.length === 1) shrunk += 1;
+    }
+    t.true(shrunk > 0);
+  },
+);
 
 test('a bug that needs no fault is reported without any faults @slow', async (t) => {
   const wrong = (sim: Sim) => twoCount(countOnce)(sim).then(() => Promise.reject('always'));
@@ -51,7 +58,7 @@ test('a bug that needs no fault is reported without any faults @slow', async (t)
   t.true(drawn > 0);
 });
 
-test('a failure that depends on an earlier run says so', async (t) => {
+test('a failure that does not recur on a rerun is reported as not deterministic', async (t) => {
   let runs = 0;
   const error = await failureOf({ page: join(directoryOf(t), 'page.html') }, () => {
     if (runs++ === 0) throw new Error('first');
@@ -61,7 +68,7 @@ test('a failure that depends on an earlier run says so', async (t) => {
   t.regex(error.message, /rerun with the same seed and faults, so it is not deterministic/);
 });
 
-test('whatever is thrown, and wherever, fails the seed', async (t) => {
+test('any thrown value fails the seed, whether it comes from a timer, nextTick, a promise or a client', async (t) => {
   const mine = new Error('mine');
   const raise = () => {
     throw mine;
@@ -84,7 +91,7 @@ test('whatever is thrown, and wherever, fails the seed', async (t) => {
   }
 });
 
-test('the page has the calls as they were made, and the faults @slow', async (t) => {
+test('the failure page shows the faults, and the calls with their arguments at the time of the call @slow', async (t) => {
   const page = join(directoryOf(t), 'new', 'page.html');
   const error = await failureOf({ page, faults: ['lost-reply'] }, async (sim) => {
     const value = { text: '</script>' };
@@ -102,7 +109,7 @@ test('the page has the calls as they were made, and the faults @slow', async (t)
   t.true(texts.some((text = '') => text.endsWith('is lost')));
 });
 
-test('a page that cannot be written hides no failure', async (t) => {
+test('the failure is still reported if its page cannot be written', async (t) => {
   const file = join(directoryOf(t), 'file');
   writeFileSync(file, '');
 
@@ -113,7 +120,7 @@ test('a page that cannot be written hides no failure', async (t) => {
 });
 
 const stuck: Record<string, [RegExp, (sim: Sim) => unknown, stepsMax?: number]> = {
-  nothing: [/The test is waiting for a promise that nothing/, () => new Promise(() => {})],
+  'a promise': [/The test is waiting for a promise that nothing/, () => new Promise(() => {})],
   'a file': [
     /outside the simulation: file I\/O/,
     (sim) => sim.run('a', () => readFile(process.execPath)),
@@ -145,7 +152,7 @@ const stuck: Record<string, [RegExp, (sim: Sim) => unknown, stepsMax?: number]> 
 };
 
 for (const [what, [message, run, stepsMax = 20_000]] of Object.entries(stuck)) {
-  test(`an application that waits for ${what} gets an error that says so`, async (t) => {
+  test(`a test that waits forever for ${what} fails with RAFT_SIMULATION_STUCK and the reason`, async (t) => {
     const { cause } = await failureOf({ faults: 'none', stepsMax }, run);
 
     t.is(cause.code, 'RAFT_SIMULATION_STUCK');
@@ -153,26 +160,29 @@ for (const [what, [message, run, stepsMax = 20_000]] of Object.entries(stuck)) {
   });
 }
 
-soak('a loop that lets no time pass is terminated', async (t) => {
-  const retry = async (store: Client) => {
-    for (;;) await store.set('k', undefined).catch(() => undefined);
-  };
-  const look = async (store: Client) => {
-    while (store.peek('k') === undefined) await null;
-  };
+soak(
+  'a busy loop that never lets virtual time advance is stopped, and the error names its call',
+  async (t) => {
+    const retry = async (store: Client) => {
+      for (;;) await store.set('k', undefined).catch(() => undefined);
+    };
+    const look = async (store: Client) => {
+      while (store.peek('k') === undefined) await null;
+    };
 
-  const retried = await failureOf({ faults: 'none' }, (sim) => sim.run('a', retry));
-  const looked = await failureOf({ faults: 'none' }, (sim) => sim.run('a', look));
+    const retried = await failureOf({ faults: 'none' }, (sim) => sim.run('a', retry));
+    const looked = await failureOf({ faults: 'none' }, (sim) => sim.run('a', look));
 
-  t.regex(
-    retried.cause.message,
-    /^Client 'a' keeps retrying set\('k'\) \(at .*\), which fails immediately.* The last error was: /,
-  );
-  t.true(retried.message.startsWith(`Seed 1 failed: ${retried.cause.message}`));
-  t.regex(looked.cause.message, /^Client 'a' keeps calling peek\(\) in a loop/);
-});
+    t.regex(
+      retried.cause.message,
+      /^Client 'a' keeps retrying set\('k'\) \(at .*\), which fails immediately.* The last error was: /,
+    );
+    t.true(retried.message.startsWith(`Seed 1 failed: ${retried.cause.message}`));
+    t.regex(looked.cause.message, /^Client 'a' keeps calling peek\(\) in a loop/);
+  },
+);
 
-test('a failure reports a file operation that was not waited for, and a nested simulation', async (t) => {
+test('a failure mentions pending real file I/O, and a nested simulate() is rejected', async (t) => {
   const raced = await failureOf({}, async () => {
     await Promise.race([readFile(new URL(import.meta.url)), sleep(5_000)]);
     throw new Error('late');
@@ -203,15 +213,18 @@ soak('a long but finite wait is not reported as a hang', async (t) => {
   );
 });
 
-test.serial('a failed assertion of ava, which would hide the error, prints it once', async (t) => {
-  const printed: string[] = [];
-  const { error: print } = console;
-  console.error = (text) => printed.push(text);
-  t.teardown(() => Object.assign(console, { error: print }));
+test.serial(
+  "a failed AVA assertion, which would hide the simulation's error, causes that error to be printed once",
+  async (t) => {
+    const printed: string[] = [];
+    const { error: print } = console;
+    console.error = (text) => printed.push(text);
+    t.teardown(() => Object.assign(console, { error: print }));
 
-  const { message } = await failureOf({ faults: 'none' }, async () => {
-    throw Object.assign(new Error('by design'), { name: 'TestFailure' });
-  });
+    const { message } = await failureOf({ faults: 'none' }, async () => {
+      throw Object.assign(new Error('by design'), { name: 'TestFailure' });
+    });
 
-  t.deepEqual(printed, [message]);
-});
+    t.deepEqual(printed, [message]);
+  },
+);

@@ -1,4 +1,7 @@
-/** What a failed seed says of a program that uses the queue, and how faults treat its jobs. */
+/**
+ * Tests `simulate()` on applications that use the job queue: failures must be reported in terms of
+ * queue calls and jobs, and random faults should rarely use up a job's attempts.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -18,7 +21,7 @@ function dataOf(page: string): string {
   return /id="data">(.*?)<\/script>/s.exec(readFileSync(page, 'utf8'))?.[1] ?? '';
 }
 
-test('the page has the calls and the jobs of a queue, and none of its keys', async (t) => {
+test("the failure page lists queue calls and job attempts, but none of the queue's internal keys", async (t) => {
   const page = join(directoryOf(t), 'page.html');
 
   await failureOf({ ...quickly, page }, async (sim) => {
@@ -69,7 +72,7 @@ test('the page has the calls and the jobs of a queue, and none of its keys', asy
   t.false(dataOf(page).includes('balsa-queue'));
 });
 
-soak('the error names the call of the queue that has rejected', async (t) => {
+soak('the failure message names the queue call that was rejected', async (t) => {
   const { message } = await failureOf(quickly, (sim) =>
     sim.run('a', (store) => {
       sim.cutOff('a');
@@ -84,22 +87,25 @@ soak('the error names the call of the queue that has rejected', async (t) => {
   t.notRegex(message, /balsa-queue/);
 });
 
-soak('a program that is stuck waits for a call of the queue, or inside it', async (t) => {
-  const { message } = await failureOf({ ...quickly, stepsMax: 5_000 }, async (sim) => {
-    await sim.run('idle', (store) => void openQueue(store, 'others').work(ignore));
-    await sim.run('a', async (store) => {
-      const mails = openQueue(store, 'mails');
-      await mails.add(1);
-      const worker = mails.work(() => new Promise(ignore));
-      await sleep(100);
-      await worker.close();
+soak(
+  'a hang is reported as waiting for a queue call, or for an internal request of the queue',
+  async (t) => {
+    const { message } = await failureOf({ ...quickly, stepsMax: 5_000 }, async (sim) => {
+      await sim.run('idle', (store) => void openQueue(store, 'others').work(ignore));
+      await sim.run('a', async (store) => {
+        const mails = openQueue(store, 'mails');
+        await mails.add(1);
+        const worker = mails.work(() => new Promise(ignore));
+        await sleep(100);
+        await worker.close();
+      });
     });
-  });
 
-  t.regex(message, /^ {2}Client 'a' is waiting for worker\.close\(\) \(at features\.both/m);
-  t.regex(message, /^ {2}Client 'idle' is waiting for an internal request of the queue\.$/m);
-  t.notRegex(message, /balsa-queue/);
-});
+    t.regex(message, /^ {2}Client 'a' is waiting for worker\.close\(\) \(at features\.both/m);
+    t.regex(message, /^ {2}Client 'idle' is waiting for an internal request of the queue\.$/m);
+    t.notRegex(message, /balsa-queue/);
+  },
+);
 
 /** A job of half a second. Its mistake: a worker that has lost the job still writes its progress. */
 async function exportOnce(sim, attemptsMax = 3): Promise<{ isFailed: boolean; state: unknown }> {
@@ -123,22 +129,25 @@ async function exportOnce(sim, attemptsMax = 3): Promise<{ isFailed: boolean; st
   return { isFailed: job !== undefined, state: await sim.cluster.get('export') };
 }
 
-soak('most seeds leave a job its attempts, and so find a write after its end', async (t) => {
-  const seeds = 24;
-  let failed = 0;
+soak(
+  'most seeds let a job succeed, and some expose a stale worker that writes after the job has finished',
+  async (t) => {
+    const seeds = 24;
+    let failed = 0;
 
-  const { sometimes } = await simulate({ seeds, retry: true }, async (sim) => {
-    const { isFailed, state } = await exportOnce(sim);
-    failed += Number(isFailed);
-    sim.sometimes('overwritten', !isFailed && state !== 'done');
-  });
+    const { sometimes } = await simulate({ seeds, retry: true }, async (sim) => {
+      const { isFailed, state } = await exportOnce(sim);
+      failed += Number(isFailed);
+      sim.sometimes('overwritten', !isFailed && state !== 'done');
+    });
 
-  t.log(sometimes);
-  t.true(failed <= seeds / 4);
-  t.true(sometimes.overwritten >= seeds / 8);
-});
+    t.log(sometimes);
+    t.true(failed <= seeds / 4);
+    t.true(sometimes.overwritten >= seeds / 8);
+  },
+);
 
-soak('the error says so if faults have used up the attempts of a job', async (t) => {
+soak("the failure message says when injected faults have used up a job's attempts", async (t) => {
   const program = async (sim) => assert.ok(!(await exportOnce(sim, 2)).isFailed);
 
   const { message, seed } = await failureOf({ seeds: 300, retry: true, shrink: false }, program);

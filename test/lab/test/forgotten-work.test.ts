@@ -1,4 +1,7 @@
-/** Work that a test forgets to await fails its seed, and deliberate background work does not. */
+/**
+ * Tests that `simulate()` fails a test that forgets to await some work, but accepts deliberate
+ * background work. A "run" is a call of `sim.run()`.
+ */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -56,12 +59,12 @@ const wrong: Record<string, [message: string, SimulatedTest]> = {
       await sim.cluster.get('a');
     },
   ],
-  'a run beside a worker': [
+  'a run while a worker is active': [
     ofRun,
     (sim) => void [sim.run('worker', beat), sim.run('shop', () => sleep(5_000))],
   ],
   'a write': [ofCall('set'), inShop((store) => void store.set('k', 1))],
-  'a write beside a heartbeat': [
+  'a write while a heartbeat is active': [
     ofCall('delete'),
     inShop((store) => void [beat(store), store.delete('k')]),
   ],
@@ -90,11 +93,11 @@ const wrong: Record<string, [message: string, SimulatedTest]> = {
     ofRun,
     beforeRead((sim) => void Promise.all([sim.run('shop', save)])),
   ],
-  'a then, before a read': [
+  'a then() chain, before a read': [
     ofRun,
     beforeRead((sim) => void sim.run('shop', save).then(() => 'checked')),
   ],
-  'a then that throws, on an async function': [
+  'a then() chain that throws, on an async function': [
     ofCall('set'),
     inShop((store) => void update(store).then(() => Promise.reject(new Error()))),
   ],
@@ -110,7 +113,7 @@ const wrong: Record<string, [message: string, SimulatedTest]> = {
       })();
     }),
   ],
-  'a job': [ofCall('jobs.add'), inShop((store) => void openQueue(store, 'jobs').add(1))],
+  'queue.add()': [ofCall('jobs.add'), inShop((store) => void openQueue(store, 'jobs').add(1))],
   'a cache write': [
     ofCall('pages.set'),
     inShop((store) => void openCache(store, 'pages', { bytesMax: 2 ** 20 }).set('k', 1)),
@@ -122,7 +125,7 @@ const wrong: Record<string, [message: string, SimulatedTest]> = {
 };
 
 for (const [title, [message, run]] of Object.entries(wrong)) {
-  test(`forgetting to await ${title} fails the test, and names the line`, async (t) => {
+  test(`forgetting to await ${title} fails the test, and the error names the source line`, async (t) => {
     const error = await failureOf({ seeds: 3, size: 1, faults: 'none' }, run);
 
     t.is(error.cause.code, 'RAFT_SIMULATION_STUCK');
@@ -185,7 +188,7 @@ const correct: Record<string, SimulatedTest> = {
   'a write with a then and a catch': inShop(
     (store) => void store.set('k', 1).then(String).catch(String),
   ),
-  'a round of an async interval': inShop(async (store) => {
+  'one iteration of an async interval': inShop(async (store) => {
     const timer = setInterval(() => update(store), 1_000);
     await sleep(1_001);
     clearInterval(timer);
@@ -221,7 +224,7 @@ const correct: Record<string, SimulatedTest> = {
 };
 
 for (const [title, run] of Object.entries(correct)) {
-  test(`${title} may be left unfinished`, async (t) => {
+  test(`${title} may be left unfinished without failing the test`, async (t) => {
     t.like(await simulate({ seeds: 8, retry: true }, run), { seeds: 8 });
   });
 }

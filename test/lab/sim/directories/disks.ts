@@ -1,4 +1,7 @@
-/** The disks of a simulated machine, and what happens to a folder while its cluster is closed. */
+/**
+ * Provides the disks of a simulated machine, and the damage that a folder can suffer while its
+ * cluster is closed.
+ */
 import { dirname, join, sep } from 'node:path';
 import type { Prng } from '../../../../src/base/prng.js';
 import { SimulatedDisk } from '../../../../src/lab/sim/disk/simulated-disk.js';
@@ -14,7 +17,7 @@ export class Disks {
   readonly #away = new Map<string, Files>();
   readonly #backups: Files[] = [];
 
-  /** The cluster has run, and has closed. */
+  /** Records that the cluster has run and closed. */
   settle(root: string): void {
     this.#harmed.clear();
     this.#backups.push(this.#filesIn(root));
@@ -24,7 +27,7 @@ export class Disks {
     return [...this.#harmed].some((folder) => isWithin(folder, path));
   }
 
-  /** Returns what it has done, in words. */
+  /** Damages a disk, and returns a description of the damage. */
   harm(folder: string, prng: Prng): string {
     const [files, away] = [this.#filesIn(folder), this.#away.get(folder)];
     const kind = away ? 'is mounted again' : prng.pick(['is lost', 'is unmounted', 'is restored']);
@@ -41,7 +44,7 @@ export class Disks {
     return `${folder} ${kind}`;
   }
 
-  /** Of a folder or a file. */
+  /** Takes the path of either a folder or a file. */
   moveAway(path: string): void {
     for (const file of this.#filesIn(path).keys()) {
       this.fs.remove(file);

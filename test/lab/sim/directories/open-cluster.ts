@@ -1,6 +1,7 @@
 /**
- * A cluster that the real `NodeDirectories` has opened on simulated disks. It has no Raft: it only
- * leaves the files that writes and complete changes of members leave. Other seeds cut those off.
+ * Provides a cluster that the real `NodeDirectories` opens on simulated disks. It does not run
+ * Raft, but only writes the files that writes and completed membership changes would produce.
+ * Interrupted changes are covered by other simulations.
  */
 
 import type { Directories, Layout } from '../../../../src/cluster/directories/layout.js';
@@ -40,7 +41,7 @@ export function writesIn({ contents }: DirectoryWithLog): number {
   return entries.filter(({ kind, byteLength }) => kind === 'command' && byteLength === 1).length;
 }
 
-/** The steps of a start. It throws what the start would reject with. */
+/** Yields the steps of starting a cluster, and throws the error that a real start would. */
 export function* open(
   fs: FileSystem,
   given: ClusterOptions,
@@ -50,14 +51,14 @@ export function* open(
   const data = new NodeDirectories({ directories, layout, newClusterId, storage });
   yield* data.admitAll(fs);
   const serving = Object.entries(directories).filter(([id]) => !data.of(id)?.refusal);
-  // The start may have written a newer roster.
+  // Starting may have written a newer member list.
   const fresh = resolveStored(given, fs).layout as Layout;
   return new OpenCluster(fs, fresh, directories, Object.fromEntries(serving));
 }
 
 export class OpenCluster {
   readonly clusterId: string;
-  /** As the start has found them in the newest log. */
+  /** The number of writes that the newest log contained at startup. */
   readonly writes: number;
   /** The nodes that run. */
   readonly serving: Map<string, string>;
@@ -95,7 +96,7 @@ export class OpenCluster {
     this.#commit('command', Uint8Array.of(1));
   }
 
-  /** The new nodes vote afterwards. */
+  /** Changes the membership. The new nodes become voters. */
   change(coming: Directories, going: readonly string[]): void {
     const [fs, keeper, outgoing] = [this.#fs, this.#keeper, this.voters];
     for (const [nodeId, directory] of Object.entries(coming)) {

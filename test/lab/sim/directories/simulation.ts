@@ -1,10 +1,12 @@
 /**
- * The real survey, decision and recovery of `cluster/directories/` on simulated disks.
+ * Provides a simulation that runs the real startup and recovery code of `cluster/directories/` on
+ * simulated disks.
  *
  * A cluster runs, changes its members and closes. Then disks are lost, unmounted, mounted again or
- * restored from old copies. It starts with other options, loses its power in the start, and is
- * recovered where its error says so. No reader can notice a harm to all that it can see. So the
- * invariants hold as long as one thing that the options lead to is as the last run has left it.
+ * restored from old copies. The cluster restarts with different options, may lose power while
+ * starting, and is recovered if its error advises that. Damage to every path that the cluster can
+ * see is undetectable, so the invariants apply only while at least one configured path is unchanged
+ * since the last run.
  */
 import { join, resolve } from 'node:path';
 import { isRaftError } from '../../../../src/base/errors.js';
@@ -44,7 +46,7 @@ class Life {
   readonly #disks = new Disks();
   readonly #initialMembers: readonly string[];
   readonly #dataDir: string | Readonly<Record<string, string>>;
-  /** Those of all nodes that it has ever had, and the `dataDir`. */
+  /** The folders of all nodes that the cluster has ever had, and the `dataDir`. */
   readonly #folders: string[];
   /** Without changes, a node that was away comes back with a short log. */
   readonly #changesMax: number;
@@ -85,7 +87,7 @@ class Life {
     return { seed: this.#seed, violation: this.#violation, counts: this.#counts };
   }
 
-  /** Follows the advice of a refusal. `undefined`: it stays closed. */
+  /** Follows the advice in a startup error. Returns `undefined` if the cluster stays closed. */
   #start(): OpenCluster | undefined {
     const [prng, { fs }] = [this.#prng, this.#disks];
     const start = (options: ClusterOptions): ReturnType<typeof open> =>
@@ -148,7 +150,7 @@ class Life {
     this.#story.push('a start loses its power');
   }
 
-  /** False if the past is lost in a way that nobody could notice. */
+  /** False if the earlier data was lost in a way that cannot be detected. */
   #check({ clusterId, writes, serving }: OpenCluster): boolean {
     this.#story.push(`opened ${clusterId} on ${[...serving.keys()]}: ${writes} writes`);
     this.#counts.opened += 1;
@@ -194,7 +196,7 @@ class Life {
     });
   }
 
-  /** Whether a voter has all writes, and a trace leads to it. */
+  /** Whether a voter has all writes, and its folder can still be found. */
   get #hasWitness(): boolean {
     const paths = [...(this.#last?.serving.values() ?? [])];
     return this.#hasTrace && paths.some((path) => !this.#disks.isHarmed(path));

@@ -1,4 +1,7 @@
-/** The programs of a simulated machine that want one directory, and what must hold for them. */
+/**
+ * Provides simulated processes that compete for the lock on one data directory, and checks the
+ * invariants that the lock must maintain.
+ */
 import { isRaftError } from '../../../../src/base/errors.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import { hostName, SocketFolder } from '../../../../src/sharing/socket/socket-folder.js';

@@ -1,4 +1,7 @@
-/** The files that the owners of a simulated directory write to. A write may come very late. */
+/**
+ * Provides the simulated log files that successive owners of a data directory write to. A write can
+ * take effect long after it was issued.
+ */
 import { basename } from 'node:path/posix';
 import type { FileSystem } from '../../../../src/storage/file-system/file-system.js';
 import { segmentPath } from '../../../../src/storage/wal/wal-segment.js';

@@ -1,9 +1,10 @@
 /**
- * The real code of `storage/owner/` on a simulated machine.
+ * Provides a simulation that runs the real directory locking code of `storage/owner/` on a
+ * simulated machine.
  *
- * A seed draws which faults there are. Programs then come and go, and are killed and frozen, also
- * in the middle of taking the directory. At the end the faults stop: the sockets of a living owner
- * must come back, and after its death the next program must get the directory.
+ * The seed selects the kinds of faults. Processes then start and exit, and are killed and frozen,
+ * even while they are acquiring the lock. Finally the faults stop. The sockets of a live owner must
+ * then be recreated, and after its death the next process must get the directory.
  */
 import { Prng } from '../../../../src/base/prng.js';
 import { VirtualTime } from '../../../../src/lab/sim/virtual-time.js';

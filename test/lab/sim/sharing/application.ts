@@ -1,4 +1,7 @@
-/** What each simulated process does with its store: it counts, writes, reads, locks and watches. */
+/**
+ * Provides the application that each simulated process runs on the shared store. It increments,
+ * writes, reads, locks and watches.
+ */
 import type { Lock } from '../../../../src/api/store.js';
 import { isRaftError } from '../../../../src/base/errors.js';
 import type { Prng } from '../../../../src/base/prng.js';

@@ -1,4 +1,4 @@
-/** What a seed does to the processes that share a store. */
+/** Provides the faults that the simulation injects into the processes that share a store. */
 import type { Prng } from '../../../../src/base/prng.js';
 import type { Application, Stage } from './application.js';
 import { firstDisk, type Role } from './machine.js';

@@ -1,6 +1,7 @@
 /**
- * The cluster in a simulated process: the nodes of the world, the real gateway, and the links of
- * the client beside them. It does under virtual time what `cluster/shared/hosting.ts` does.
+ * Provides the host of a simulated shared store: the simulated nodes, the real gateway that serves
+ * other processes, and the host's own client. It is the virtual-time counterpart of
+ * `cluster/shared/hosting.ts`.
  */
 import type { ActorContext, Behavior } from '../../../../src/actor/behavior.js';
 import type { ActorId } from '../../../../src/actor/space.js';

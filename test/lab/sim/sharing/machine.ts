@@ -1,4 +1,7 @@
-/** A simulated machine with one data directory, and the real peers that its processes open. */
+/**
+ * Provides a simulated machine with one data directory, whose processes open it as a shared store
+ * using the real code.
+ */
 
 import { sleep } from '../../../../src/base/time/clock.js';
 import { EmbeddedClient } from '../../../../src/client/embedded-client.js';

@@ -1,11 +1,15 @@
 /**
- * One seed of a shared store. The real peers, gateway, locks, clients and replicas run on a
- * simulated machine.
+ * Provides the simulation of a shared store, in which the real peers, gateway, locks, clients and
+ * replicas run on a simulated machine. Each seed goes through four phases.
  *
- *     faults     processes come, count, lock and watch, and are hurt (`faults.ts`)
- *     healing    all are thawed, and those that do not belong close; some stay sick
- *     serving    every call has to end, and every program has to be served again
- *     closing    all close; what the clients saw has to be linearizable
+ * 1. Faults: processes start, increment, lock and watch while faults are injected (`faults.ts`).
+ *
+ * 2. Healing: frozen processes resume, and those that don't belong close. Some remain unable to
+ * open files.
+ *
+ * 3. Serving: every call must finish, and every application must be served again.
+ *
+ * 4. Closing: all processes close, and the clients' history must be linearizable.
  */
 import { Prng } from '../../../../src/base/prng.js';
 import { verdictOf } from '../../../../src/lab/sim/checks/verdict.js';

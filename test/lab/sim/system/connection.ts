@@ -1,4 +1,7 @@
-/** A connection between two simulated processes. Bytes arrive late, in order, and in any pieces. */
+/**
+ * Provides a connection between two simulated processes. Bytes arrive in order, but with a delay
+ * and in chunks of any size.
+ */
 import { EventEmitter } from 'node:events';
 import type { Connection, OnReadOptions } from '../../../../src/base/system/system.js';
 

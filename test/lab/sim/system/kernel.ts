@@ -1,8 +1,9 @@
 /**
- * A simulated machine: folders, sockets, and processes that can be killed and frozen.
+ * Provides the kernel of a simulated machine, with folders, sockets, and processes that can be
+ * killed and frozen.
  *
- * Everything that a process waits for comes through a timer of the virtual time, after a delay that
- * the seed draws. Let promises settle after each timer, as `runUntil` does.
+ * Every event that a process waits for is delivered by a virtual timer, after a random delay.
+ * Callers must let promises settle after each timer, as `runUntil` does.
  */
 import { dirname } from 'node:path/posix';
 import type { Prng } from '../../../../src/base/prng.js';

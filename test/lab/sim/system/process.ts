@@ -1,8 +1,10 @@
 /**
- * A process of a simulated machine, and the `System` that its code runs on.
+ * Provides a process on a simulated machine, which implements the `System` interface for the code
+ * under test.
  *
- * A process that is killed hears of nothing more. If that happens in the middle of its code, the
- * remaining calls fail with `ESRCH` and change nothing. A freeze begins at the next wait.
+ * A killed process receives no further events. If it is killed while its code is running, the
+ * remaining system calls fail with `ESRCH` and have no effect. A freeze takes effect when the
+ * process next waits.
  */
 import { basename, dirname } from 'node:path/posix';
 import type { Prng } from '../../../../src/base/prng.js';

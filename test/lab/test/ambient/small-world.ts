@@ -1,4 +1,4 @@
-/** The smallest driver of surroundings: a list of timers, and no cluster. */
+/** Provides a minimal simulation context, with virtual timers but no cluster. */
 
 import { Prng } from '../../../../src/base/prng.js';
 import { nextTick, nextTurn } from '../../../../src/base/time/clock.js';

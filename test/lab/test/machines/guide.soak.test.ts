@@ -1,4 +1,7 @@
-/** The ava tests of the README and of docs/guide/state-machines.md, and that guide's benchmark. */
+/**
+ * Tests the AVA examples in the README and in docs/guide/state-machines.md, and that guide's
+ * benchmark command.
+ */
 import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** `simulate` names the line that uses the clock, a timer or random numbers, unless it is harmless. */
+/**
+ * Tests that `simulate()` finds the line at which a state machine depends on the clock, a timer or
+ * random numbers, while it allows harmless uses such as logging and metrics.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -95,18 +98,21 @@ const mistakes = {
 };
 
 for (const [event, variants] of Object.entries(mistakes)) {
-  sized(`a failure names the responsible line: ${event} @slow`, async (t) => {
-    for (const code of variants.slice(0, times(1, variants.length))) {
-      const { options, at } = seatsWith(t, code);
+  sized(
+    `a nondeterministic state machine fails with its source line and the message "${event}" @slow`,
+    async (t) => {
+      for (const code of variants.slice(0, times(1, variants.length))) {
+        const { options, at } = seatsWith(t, code);
 
-      const { message } = await failureOf(options, reserve);
+        const { message } = await failureOf(options, reserve);
 
-      t.regex(message, new RegExp(`${event} ${at}`), JSON.stringify(code));
-    }
-  });
+        t.regex(message, new RegExp(`${event} ${at}`), JSON.stringify(code));
+      }
+    },
+  );
 }
 
-test('a deadline is found even if the test waits until it has passed @slow', async (t) => {
+test('a deadline based on Date.now() is detected even if the test waits until it has passed @slow', async (t) => {
   const apply = 'if (holds[seat]?.user !== user && holds[seat]?.untilMs > Date.now()) return 0;';
   const { options, at } = seatsWith(t, { apply });
 
@@ -115,20 +121,20 @@ test('a deadline is found even if the test waits until it has passed @slow', asy
   t.regex(message, new RegExp(`The clock is read ${at}`));
 });
 
-test('a change in a promise callback is found @slow', async (t) => {
+test('a state change in a promise callback is detected @slow', async (t) => {
   const { options } = seatsWith(t, { apply: 'Promise.resolve().then(() => delete holds[seat]);' });
 
   t.regex((await failureOf(options, reserve)).message, /a callback changes the state after/);
 });
 
-test('a query that draws a random number for a log is still compared @slow', async (t) => {
+test('a query that only logs a random number is still used to detect an incomplete snapshot @slow', async (t) => {
   const query = 'log(Math.random()); return count';
   const { options } = seatsWith(t, { create: 'let count = 0;', apply: 'count += 1;', query });
 
   t.regex((await failureOf(options, reserve)).message, /snapshot\(\) omits part of the state/);
 });
 
-test('a copy of the context contains only data, on the nodes and in the replay @slow', async (t) => {
+test('a spread copy of the apply() context can be cloned, both on the nodes and in the replay check @slow', async (t) => {
   const apply = 'structuredClone({ ...arguments[2] });';
   const { options } = seatsWith(t, { apply });
   await t.notThrowsAsync(simulate({ ...options, seeds: 1 }, reserve));
@@ -138,7 +144,7 @@ test('a copy of the context contains only data, on the nodes and in the replay @
   t.regex((await failureOf(buggy.options, reserve)).message, /The clock is read/);
 });
 
-test('a query may return an instance id, even if apply draws random numbers @slow', async (t) => {
+test('a query may return a random id that is generated once per instance @slow', async (t) => {
   const query = 'return holds[seat] && [id, holds[seat].user]';
   const { options } = seatsWith(t, { create: 'const id = randomUUID();', query });
 
@@ -160,45 +166,54 @@ const harmless = [
   { query: 'return holds[seat]?.untilMs > Date.now() && Math.random()' },
 ];
 
-sized('logging, measuring and unique names pass, also when a seed runs again @slow', async (t) => {
-  for (const code of harmless.slice(0, times(1, harmless.length))) {
-    const options = { ...seatsWith(t, code).options, size: 3, seeds: times(1, 5) };
-    for (const _ of ['first', 'again']) {
-      await t.notThrowsAsync(simulate(options, reserve), JSON.stringify(code));
+sized(
+  'using time and randomness for logs, metrics and unique names passes, also on a second run @slow',
+  async (t) => {
+    for (const code of harmless.slice(0, times(1, harmless.length))) {
+      const options = { ...seatsWith(t, code).options, size: 3, seeds: times(1, 5) };
+      for (const _ of ['first', 'again']) {
+        await t.notThrowsAsync(simulate(options, reserve), JSON.stringify(code));
+      }
     }
-  }
-});
+  },
+);
 
 const functions = ['apply', 'restore', 'query', 'snapshot', 'create'];
 
-sized("a failure's message includes the frame that threw @slow", async (t) => {
-  const variants = [
-    ...functions.map((name) => ({ [name]: 'null.field;' })),
-    { apply: 'holds[seat] = 1; null.field;' },
-  ];
-  for (const code of variants.slice(0, times(2, variants.length))) {
-    const { options, at } = seatsWith(t, code);
+sized(
+  'the failure message includes the source location at which the state machine threw @slow',
+  async (t) => {
+    const variants = [
+      ...functions.map((name) => ({ [name]: 'null.field;' })),
+      { apply: 'holds[seat] = 1; null.field;' },
+    ];
+    for (const code of variants.slice(0, times(2, variants.length))) {
+      const { options, at } = seatsWith(t, code);
 
-    await t.throwsAsync(simulate(options, reserve), { message: new RegExp(`Thrown ${at}`) });
-  }
-});
+      await t.throwsAsync(simulate(options, reserve), { message: new RegExp(`Thrown ${at}`) });
+    }
+  },
+);
 
-sized('a method that returns a promise fails, even if the test ignores errors @slow', async (t) => {
-  for (const name of functions.slice(0, times(2, 4))) {
-    const { options } = seatsWith(t, { [name]: "return Promise.reject(new Error('late'));" });
+sized(
+  'a state machine method that returns a promise fails the seed, even if the test ignores errors @slow',
+  async (t) => {
+    for (const name of functions.slice(0, times(2, 4))) {
+      const { options } = seatsWith(t, { [name]: "return Promise.reject(new Error('late'));" });
 
-    const { cause } = await failureOf(options, (sim) => reserve(sim).catch(() => {}));
+      const { cause } = await failureOf(options, (sim) => reserve(sim).catch(() => {}));
 
-    t.is(cause.code, 'RAFT_MACHINE_FAILED');
-    t.regex(cause.message, new RegExp(`${name}\\(\\) must be synchronous`));
-  }
-});
+      t.is(cause.code, 'RAFT_MACHINE_FAILED');
+      t.regex(cause.message, new RegExp(`${name}\\(\\) must be synchronous`));
+    }
+  },
+);
 
 /** Like `histogram.record`, this throws if a value is not positive. */
 const record = 'const record = (ms) => { if (ms < 1) throw new RangeError(); };';
 const recordLag = 'record(Date.now() - nowMs + 1_000);';
 
-test('a metric may throw if the clock is far behind the log @slow', async (t) => {
+test("a metric that throws when the clock is far behind the log's time causes no false alarm @slow", async (t) => {
   const inSnapshot = {
     create: `${record} let nowMs = 0, note = (ms) => { nowMs = ms; };`,
     apply: 'note(nowMs);',
@@ -209,7 +224,7 @@ test('a metric may throw if the clock is far behind the log @slow', async (t) =>
   }
 });
 
-test('a bug that shows only with an earlier clock is found, even if it throws @slow', async (t) => {
+test('a bug that appears only when the clock is set back is detected, even if it throws @slow', async (t) => {
   const variants = [
     { apply: "if (user === 'bob' && Date.now() < holds.at) throw 0; holds.at ??= nowMs + 9e5;" },
     { apply: "if (new Date() < new Date('2000-01-01')) throw new RangeError();" },
@@ -234,7 +249,7 @@ test('a query may return the time at which the state was loaded @slow', async (t
   await t.notThrowsAsync(simulate({ ...options, seeds: 2 }, (sim) => reserve(sim, 1_000)));
 });
 
-test('a time that apply stores for queries must be in the snapshot @slow', async (t) => {
+test('a timestamp that apply() stores and query() returns is reported if the snapshot omits it @slow', async (t) => {
   const { options } = seatsWith(t, {
     create: 'let changedAt = Date.now();',
     apply: 'changedAt = Date.now();',
@@ -246,7 +261,7 @@ test('a time that apply stores for queries must be in the snapshot @slow', async
   t.regex(message, /snapshot\(\) omits part of the state/);
 });
 
-test('a metric that steps through time need not cover decades @slow', async (t) => {
+test('a metric that loops over the elapsed days is not made to cover more than five years @slow', async (t) => {
   const step = 'for (let days = 0; end < Date.now(); end += 864e5) if (++days > 5 * 365) throw 0;';
   // The module's instances share the metric, which starts at its first use.
   const create = 'let end = (log.startMs ??= Date.now());';

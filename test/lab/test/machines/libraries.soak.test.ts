@@ -1,4 +1,7 @@
-/** State machines built on the real sql.js and Immer, from test/projects/machines. */
+/**
+ * Tests `simulate()` and real clusters with state machines that are built on sql.js and Immer,
+ * which are installed from test/projects/machines.
+ */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
@@ -45,12 +48,15 @@ async function reserve(sim): Promise<void> {
 }
 
 for (const [library, source] of Object.entries({ 'sql.js': onSqlite, Immer: onImmer })) {
-  test.serial(`a correct state machine on ${library} passes simulate twice`, async (t) => {
-    const stateMachine = await moduleOf(t, source);
-    for (const seeds of [100, 5]) {
-      t.like(await simulate({ stateMachine, retry: true, seeds }, reserve), { seeds });
-    }
-  });
+  test.serial(
+    `a correct state machine built on ${library} passes simulate() twice in a row`,
+    async (t) => {
+      const stateMachine = await moduleOf(t, source);
+      for (const seeds of [100, 5]) {
+        t.like(await simulate({ stateMachine, retry: true, seeds }, reserve), { seeds });
+      }
+    },
+  );
 
   test.serial(`a state machine on ${library} survives a crash and a restart`, async (t) => {
     // With a version, closing the cluster saves a snapshot, so the second start calls `restore`.
@@ -74,7 +80,7 @@ for (const [mistake, source, right, wrong] of [
   ['Math.random() in a SQL parameter', onSqlite, 'nowMs]', 'Math.random()]'],
   ['Date.now() in an Immer recipe', onImmer, 'atMs: nowMs', 'isOpen: nowMs + 9e5 > Date.now()'],
 ]) {
-  test.serial(`simulate names the line with ${mistake}`, async (t) => {
+  test.serial(`simulate() names the source line that uses ${mistake}`, async (t) => {
     const stateMachine = await moduleOf(t, source.replace(right, wrong));
 
     const { message } = await failureOf({ stateMachine, retry: true }, reserve);
@@ -84,16 +90,19 @@ for (const [mistake, source, right, wrong] of [
   });
 }
 
-test.serial('the search for a mistake never opens one sql.js file twice', async (t) => {
-  const source = onSqlite
-    .replace('class Seats {', 'export const names = []; $& #count = 0;')
-    .replace('constructor() {', '$& names.push(this.#state.db.filename);')
-    .replace('=== 1;', '=== 1 || ++this.#count;');
-  const stateMachine = await moduleOf(t, source);
+test.serial(
+  'diagnosing an incomplete snapshot never makes sql.js reuse a random file name',
+  async (t) => {
+    const source = onSqlite
+      .replace('class Seats {', 'export const names = []; $& #count = 0;')
+      .replace('constructor() {', '$& names.push(this.#state.db.filename);')
+      .replace('=== 1;', '=== 1 || ++this.#count;');
+    const stateMachine = await moduleOf(t, source);
 
-  const { message } = await failureOf({ stateMachine, retry: true }, reserve);
+    const { message } = await failureOf({ stateMachine, retry: true }, reserve);
 
-  const { names } = await import(stateMachine.href);
-  t.regex(message, /snapshot\(\) omits part of the state/);
-  t.is(new Set(names).size, names.length);
-});
+    const { names } = await import(stateMachine.href);
+    t.regex(message, /snapshot\(\) omits part of the state/);
+    t.is(new Set(names).size, names.length);
+  },
+);

@@ -1,4 +1,7 @@
-/** `simulate` names the mistakes of custom machines, and accuses no correct one. */
+/**
+ * Tests that `simulate()` detects and explains bugs in custom state machines, without false alarms
+ * for correct ones. The state machines are in `fixtures/tables.ts`.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Sim, simulate } from '../../../../src/lab/test/index.js';
@@ -16,7 +19,7 @@ function machinesOf(name: string) {
   return { table: new URL(`fixtures/tables.js?table=${name}&copy=${copies}`, import.meta.url) };
 }
 
-/** It asserts nothing. */
+/** Submits some commands and a query, and ignores their results and errors. */
 async function fill(sim: Sim): Promise<void> {
   await sim.run('a', async (store) => {
     const table = store.machine('table');
@@ -28,33 +31,36 @@ async function fill(sim: Sim): Promise<void> {
 }
 
 for (const [mistake, tables] of Object.entries(wrong)) {
-  sized(`the first seed finds and names it: ${mistake} @slow`, async (t) => {
-    for (const name of Object.keys(tables).slice(0, times(1, 9))) {
-      for (const more of ([{ faults: 'none' }, {}] as const).slice(0, times(1, 2))) {
-        const options = {
-          machines: machinesOf(name),
-          retry: true,
-          seeds: 1,
-          checkRepeat: false,
-          ...more,
-        };
+  sized(
+    `a buggy state machine fails on the first seed with the explanation "${mistake}" @slow`,
+    async (t) => {
+      for (const name of Object.keys(tables).slice(0, times(1, 9))) {
+        for (const more of ([{ faults: 'none' }, {}] as const).slice(0, times(1, 2))) {
+          const options = {
+            machines: machinesOf(name),
+            retry: true,
+            seeds: 1,
+            checkRepeat: false,
+            ...more,
+          };
 
-        const { message, faults } = await failureOf(options, fill);
+          const { message, faults } = await failureOf(options, fill);
 
-        const words = mistake.replaceAll('()', '\\(\\)');
-        const expected = new RegExp(
-          `^Seed 1 failed: The state machine 'table' (?:has a bug|failed): .*${words}`,
-        );
-        t.regex(message, expected, name);
-        t.regex(message, /apply\(|before the first command/, name);
-        t.deepEqual(faults, [], name);
-        t.regex((await failureOf({ ...options, seed: 1 }, fill)).message, expected, name);
+          const words = mistake.replaceAll('()', '\\(\\)');
+          const expected = new RegExp(
+            `^Seed 1 failed: The state machine 'table' (?:has a bug|failed): .*${words}`,
+          );
+          t.regex(message, expected, name);
+          t.regex(message, /apply\(|before the first command/, name);
+          t.deepEqual(faults, [], name);
+          t.regex((await failureOf({ ...options, seed: 1 }, fill)).message, expected, name);
+        }
       }
-    }
-  });
+    },
+  );
 }
 
-test('one command on one node shows a field that the snapshot lacks', async (t) => {
+test('a single command on a single node is enough to detect a field that the snapshot omits', async (t) => {
   const stateMachine = machinesOf('a private counter in results').table;
 
   const options = { stateMachine, size: 1, faults: 'none', shrink: false } as const;
@@ -68,7 +74,7 @@ test('one command on one node shows a field that the snapshot lacks', async (t) 
   ]);
 });
 
-test('a mistake is found among many commands, and in a late seed @slow', async (t) => {
+test('a bug that only one of 200 commands triggers, and only in the third seed, is detected @slow', async (t) => {
   const options = { machines: machinesOf('a late check'), faults: 'none' } as const;
 
   const { seed, message } = await failureOf(options, async (sim) => {
@@ -83,24 +89,27 @@ test('a mistake is found among many commands, and in a late seed @slow', async (
   t.regex(message, /skipped apply\(\[ 'a', -1 \]\)/);
 });
 
-sized('no seed accuses a correct machine @slow', async (t) => {
+sized('correct state machines pass every seed @slow', async (t) => {
   const seeds = seedsOf('simulated programs', { quick: 1, full: 100 });
   for (const name of Object.keys(correct)) {
     await t.notThrowsAsync(simulateEach({ seeds, machines: machinesOf(name) }, fill), name);
   }
 });
 
-test.serial('another order or encoding gets one warning, and fails no seed @slow', async (t) => {
-  const codes: string[] = [];
-  const { emitWarning } = process;
-  process.emitWarning = (_text, { code }) => void codes.push(code);
-  t.teardown(() => Object.assign(process, { emitWarning }));
+test.serial(
+  'a different iteration order or snapshot encoding causes one warning, but fails no seed @slow',
+  async (t) => {
+    const codes: string[] = [];
+    const { emitWarning } = process;
+    process.emitWarning = (_text, { code }) => void codes.push(code);
+    t.teardown(() => Object.assign(process, { emitWarning }));
 
-  await simulate({ seeds: 8, machines: machinesOf('reversed') }, fill);
-  await simulate({ seeds: 2, machines: machinesOf('two forms') }, fill);
+    await simulate({ seeds: 8, machines: machinesOf('reversed') }, fill);
+    await simulate({ seeds: 2, machines: machinesOf('two forms') }, fill);
 
-  t.deepEqual(codes, ['BALSA_MACHINE_ORDER', 'BALSA_MACHINE_ORDER']);
-});
+    t.deepEqual(codes, ['BALSA_MACHINE_ORDER', 'BALSA_MACHINE_ORDER']);
+  },
+);
 
 test.serial('a warning about the encoding does not hide one about the order @slow', async (t) => {
   const texts: string[] = [];
@@ -123,7 +132,10 @@ function machineWith(head: string, query: string): URL {
   return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
 }
 
-/** Each seed has a new kind of command. A check takes two threads, and a third for a suspicion. */
+/**
+ * Counts the threads that `simulate` starts, with a new kind of command in each seed. A check uses
+ * two threads, and a third if it suspects shared state.
+ */
 async function threadsFor(stateMachine: URL, seeds: number): Promise<number> {
   let threads = 0;
   const count = () => (threads += 1);
@@ -135,14 +147,17 @@ async function threadsFor(stateMachine: URL, seeds: number): Promise<number> {
   return threads;
 }
 
-test.serial('a query that tosses a coin is not suspected of shared state @slow', async (t) => {
-  const head = `import { randomBytes, randomInt } from 'node:crypto'; const { random } = Math`;
-  for (const toss of ['random() < 0.5', 'randomInt(2)', 'randomBytes(1)[0] % 2']) {
-    t.is(await threadsFor(machineWith(head, `() => ${toss}`), 1), 2, toss);
-  }
-});
+test.serial(
+  'a query with a random result is not mistaken for state that is shared between instances @slow',
+  async (t) => {
+    const head = `import { randomBytes, randomInt } from 'node:crypto'; const { random } = Math`;
+    for (const toss of ['random() < 0.5', 'randomInt(2)', 'randomBytes(1)[0] % 2']) {
+      t.is(await threadsFor(machineWith(head, `() => ${toss}`), 1), 2, toss);
+    }
+  },
+);
 
-test('nodes that have restored a snapshot are still compared @slow', async (t) => {
+test('divergence is detected even after all nodes have restarted from snapshots @slow', async (t) => {
   const options = { machines: machinesOf('a rare query'), faults: 'none', seeds: 1 } as const;
 
   const { message } = await failureOf(options, async (sim) => {
@@ -158,7 +173,7 @@ test('nodes that have restored a snapshot are still compared @slow', async (t) =
   );
 });
 
-test('nodes restart from snapshots, and send them to a follower that lags @slow', async (t) => {
+test('simulated nodes restart from snapshots, and send snapshots to a lagging follower @slow', async (t) => {
   const machines = machinesOf('spy');
   const { spied } = await import(machines.table.href);
 

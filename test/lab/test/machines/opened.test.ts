@@ -1,11 +1,14 @@
-/** `simulate` runs and checks a state machine that the program passes when it opens a store. */
+/**
+ * Tests that `simulate()` runs and checks a state machine that the application passes to
+ * `openStore()` or `createCluster()`.
+ */
 import test from 'ava';
 import { createCluster, openStore } from '../../../../src/index.js';
 import { byHand, failureOf } from '../programs.js';
 
 const tableOf = (name: string) => new URL(`fixtures/tables.js?table=${name}`, import.meta.url);
 
-test('a store runs its own state machine, and the program sees no error', async (t) => {
+test('a state machine passed to openStore() works without being passed to simulate() as well', async (t) => {
   const seen: unknown[] = [];
 
   const report = await byHand(
@@ -26,7 +29,7 @@ test('a store runs its own state machine, and the program sees no error', async 
   t.deepEqual(seen, [5, 5]);
 });
 
-test('a wrong state machine of a second store fails, even if errors are caught @slow', async (t) => {
+test('a buggy state machine in a second store fails the seed, even if the application catches its errors @slow', async (t) => {
   const { message } = await failureOf({ faults: 'none' }, async () => {
     await openStore({ machines: { table: tableOf('plain') } });
     await createCluster({ stateMachine: tableOf('an empty restore') })
@@ -37,7 +40,7 @@ test('a wrong state machine of a second store fails, even if errors are caught @
   t.regex(message, /^Seed 1 failed: The state machine has a bug: snapshot\(\) omits/);
 });
 
-test('a store that gives another module the same name fails the seed', async (t) => {
+test('opening a store with a different module under an existing state machine name fails the seed', async (t) => {
   const options = { machines: { table: tableOf('plain') }, faults: 'none', size: 1 } as const;
 
   const { cause } = await failureOf(options, () =>
@@ -48,7 +51,7 @@ test('a store that gives another module the same name fails the seed', async (t)
   t.regex(cause.message, /cannot run or check .*table=gzip, because it already runs .*table=plain/);
 });
 
-test("a store's missing module is reported as such", async (t) => {
+test('a state machine module that does not exist fails with RAFT_MACHINE_FAILED', async (t) => {
   const stateMachine = new URL('absent.js', import.meta.url);
 
   await t.throwsAsync(
