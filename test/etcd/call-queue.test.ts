@@ -1,4 +1,4 @@
-/** Tests how many calls the etcd store's queue starts at once under a memory budget. */
+/** Tests how many calls the etcd store's queue runs concurrently under a memory budget. */
 import test from 'ava';
 import { BudgetShare } from '../../src/api/call-budget.js';
 import { OutstandingBytes } from '../../src/api/client-limits.js';
@@ -6,7 +6,7 @@ import { systemClock } from '../../src/base/time/clock.js';
 import { CallQueue } from '../../src/etcd/call-queue.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 
-/** How many of 1,000 calls begin at once. All of them end. */
+/** Queues 1,000 calls, waits for all of them, and returns how many started immediately. */
 async function begun(bytes: number, share?: BudgetShare): Promise<number> {
   const outstanding = new OutstandingBytes(2 ** 29, share);
   const queue = new CallQueue({ clock: systemClock, outstanding, limits: etcdLimits });
@@ -19,7 +19,7 @@ async function begun(bytes: number, share?: BudgetShare): Promise<number> {
   return atOnce;
 }
 
-test('under a budget, at most 512 calls or 4 MiB are in flight, and the other calls wait', async (t) => {
+test('under a memory budget, at most 512 calls or 4 MiB are in flight, and the other calls wait', async (t) => {
   const share = new BudgetShare({ bytesMax: 2 ** 29 }, 'writes');
 
   t.deepEqual([await begun(10, share), await begun(2 ** 18, share)], [512, 16]);

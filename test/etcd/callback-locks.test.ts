@@ -1,27 +1,33 @@
-/** `withLock` on the simulated etcd: writes at etcd's limit, and callbacks that never finish. */
+/**
+ * Tests `withLock` on the simulated etcd, with callbacks that never finish and with writes that
+ * reach etcd's limit of 128 comparisons.
+ */
 import test from 'ava';
 import { DrivenEtcd } from './simulated/driven.js';
 
-test.serial('a callback that never finished does not affect a later simulation', async (t) => {
-  const timersOfLock = async (): Promise<number[]> => {
-    const etcd = new DrivenEtcd();
-    const client = etcd.client();
-    const delaysMs = [];
-    const setTimer = (delayMs, ...rest) => {
-      delaysMs.push(delayMs);
-      return etcd.clock.setTimer(delayMs, ...rest);
+test.serial(
+  'a withLock() callback that never finishes does not affect the timers of a later simulation',
+  async (t) => {
+    const timersOfLock = async (): Promise<number[]> => {
+      const etcd = new DrivenEtcd();
+      const client = etcd.client();
+      const delaysMs = [];
+      const setTimer = (delayMs, ...rest) => {
+        delaysMs.push(delayMs);
+        return etcd.clock.setTimer(delayMs, ...rest);
+      };
+      const limitClock = { nowMs: () => etcd.clock.nowMs(), setTimer };
+      Object.assign(client.environment, { limitClock });
+      const store = client.store();
+      await etcd.until(
+        new Promise((held) => void store.withLock('l', () => new Promise(() => held(undefined)))),
+      );
+      return delaysMs;
     };
-    const limitClock = { nowMs: () => etcd.clock.nowMs(), setTimer };
-    Object.assign(client.environment, { limitClock });
-    const store = client.store();
-    await etcd.until(
-      new Promise((held) => void store.withLock('l', () => new Promise(() => held(undefined)))),
-    );
-    return delaysMs;
-  };
 
-  t.deepEqual(await timersOfLock(), await timersOfLock());
-});
+    t.deepEqual(await timersOfLock(), await timersOfLock());
+  },
+);
 
 test.serial('a write that needs all 128 comparisons also works inside withLock', async (t) => {
   const etcd = new DrivenEtcd();

@@ -1,4 +1,4 @@
-/** The commands for keys and locks on a real etcd. */
+/** Tests the CLI commands for keys and locks against a real etcd. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openStore } from '../../src/index.js';
@@ -14,7 +14,7 @@ async function run(name: string, ...rest: string[]): Promise<Ended> {
   return await balsaHere([name, '--store', urlOf(await etcd()), ...patient, ...rest]);
 }
 
-withEtcd('get, set, keys, watch and delete work on etcd', async (t) => {
+withEtcd('the get, set, keys, watch and delete commands work on etcd', async (t) => {
   await using store = await openStore(urlOf(await etcd()), { requestTimeoutMs: 60_000 });
 
   const revision = Number((await run('set', 'a', '{"b":1}', '--ttl-ms', '600000')).stdout);
@@ -30,45 +30,51 @@ withEtcd('get, set, keys, watch and delete work on etcd', async (t) => {
   t.regex(watched.stdout, /^{"type":"set","key":"b".*\n{"type":"delete","key":"a".*\n$/);
 });
 
-withEtcd('on etcd get finds the codec of a value, and set does not guess it', async (t) => {
-  const file = join(directoryOf(t), 'options.json');
-  writeFileSync(file, JSON.stringify({ prefix: 'app/' }));
-  const options = { prefix: 'app/', codec: 'json', requestTimeoutMs: 60_000 } as const;
-  await using store = await openStore(urlOf(await etcd()), options);
-  await store.set('a', [1]);
+withEtcd(
+  'balsa get detects the codec of a value, while balsa set requires --codec if the existing data uses JSON',
+  async (t) => {
+    const file = join(directoryOf(t), 'options.json');
+    writeFileSync(file, JSON.stringify({ prefix: 'app/' }));
+    const options = { prefix: 'app/', codec: 'json', requestTimeoutMs: 60_000 } as const;
+    await using store = await openStore(urlOf(await etcd()), options);
+    await store.set('a', [1]);
 
-  const refused = await run('set', 'b', '2', '--store-options', file);
-  await run('set', 'c', '3', '--store-options', file, '--codec', 'json');
+    const refused = await run('set', 'b', '2', '--store-options', file);
+    await run('set', 'c', '3', '--store-options', file, '--codec', 'json');
 
-  t.regex(refused.stderr, /the 'json' codec\. Set --codec/);
-  t.deepEqual(await store.getMany(['b', 'c']), [undefined, 3]);
-  t.is((await run('get', 'app/a')).stdout, '[1]\n');
-  t.regex(
-    (await run('get', 'app/a', '--codec', 'balsa')).stderr,
-    /key "app\/a"\. The 'codec' option is 'balsa'/,
-  );
-  const watched = await run('watch', 'app/a', '--codec', 'balsa', '--since', '0', '--limit', '1');
-  t.like(JSON.parse(watched.stdout), { value: { $balsa: 'Unreadable', value: 'WzFd' } });
-});
+    t.regex(refused.stderr, /the 'json' codec\. Set --codec/);
+    t.deepEqual(await store.getMany(['b', 'c']), [undefined, 3]);
+    t.is((await run('get', 'app/a')).stdout, '[1]\n');
+    t.regex(
+      (await run('get', 'app/a', '--codec', 'balsa')).stderr,
+      /key "app\/a"\. The 'codec' option is 'balsa'/,
+    );
+    const watched = await run('watch', 'app/a', '--codec', 'balsa', '--since', '0', '--limit', '1');
+    t.like(JSON.parse(watched.stdout), { value: { $balsa: 'Unreadable', value: 'WzFd' } });
+  },
+);
 
-withEtcd('a lock on etcd excludes others, and losing it terminates the command', async (t) => {
-  const url = urlOf(await etcd());
-  await using store = await openStore(url, { requestTimeoutMs: 60_000 });
-  const command = ['--', 'sh', '-c', 'echo $BALSA_LOCK_TOKEN; cat'];
-  const running = start([
-    'lock',
-    'job',
-    '--store',
-    url,
-    '--ttl-ms',
-    '60000',
-    ...patient,
-    ...command,
-  ]);
-  const token = Number(await lineWith(running, ''));
+withEtcd(
+  'balsa lock excludes a second holder, and stops its command with exit code 5 if the lock is broken',
+  async (t) => {
+    const url = urlOf(await etcd());
+    await using store = await openStore(url, { requestTimeoutMs: 60_000 });
+    const command = ['--', 'sh', '-c', 'echo $BALSA_LOCK_TOKEN; cat'];
+    const running = start([
+      'lock',
+      'job',
+      '--store',
+      url,
+      '--ttl-ms',
+      '60000',
+      ...patient,
+      ...command,
+    ]);
+    const token = Number(await lineWith(running, ''));
 
-  t.is((await run('lock', 'job', '--wait-ms', '200', '--', 'true')).exitCode, 4);
-  t.true(await store.breakLock('job', { token }));
+    t.is((await run('lock', 'job', '--wait-ms', '200', '--', 'true')).exitCode, 4);
+    t.true(await store.breakLock('job', { token }));
 
-  t.is((await running.ended).exitCode, 5);
-});
+    t.is((await running.ended).exitCode, 5);
+  },
+);

@@ -1,4 +1,4 @@
-/** No caller of etcd starves beside one that keeps a key busy. */
+/** Tests that no call on a real etcd starves while another client keeps writing to the same key. */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from './members.js';
 

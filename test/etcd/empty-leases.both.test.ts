@@ -1,4 +1,10 @@
-/** The leases of TTLs stay few over a long time, and no key ends early, whatever etcd lists. */
+/**
+ * Tests that the store revokes the empty leases that writes with a TTL leave behind on etcd, and
+ * never revokes a lease that still has a key.
+ *
+ * Some etcd versions omit keys when they list the keys of a lease, so the store also scans its
+ * prefix to find out which leases are in use.
+ */
 
 import { Prng } from '../../src/base/prng.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
@@ -9,17 +15,17 @@ import { refusal } from './simulated/keys.js';
 import { spansOutside } from './spans-outside.js';
 
 const monthMs = 30 * 86_400_000;
-/** What the manual allows. */
+/** The most by which a lease may outlast the TTL of its key, according to the manual. */
 const excessMsMax = 1_400;
 const listsNoKeys = { unlistedShare: 1 };
 
-/** It knows when each key is due, and counts the requests. */
+/** A simulated etcd that records when each key should expire, and counts requests. */
 class NotedEtcd extends DrivenEtcd {
   readonly dueMs = new Map<string, number>();
-  /** The keys that were gone before their time, or on a lease that ends before it. */
+  /** The keys that were deleted early, or whose lease expires before their TTL. */
   readonly lost = new Set<string>();
   readonly calls: Record<string, number> = {};
-  /** The most ms by which the lease of a key has outlasted its TTL. */
+  /** The longest time by which a lease has outlasted the TTL of its key. */
   excessMs = 0;
   leasesMost = 0;
   intercept: DrivenEtcd['before'] = () => undefined;
@@ -56,7 +62,7 @@ class NotedEtcd extends DrivenEtcd {
     this.dueMs.delete(key);
   }
 
-  /** As `move` of any client does. */
+  /** Moves a key with its lease, as any client's `move` does. */
   move(from: string, to: string): void {
     const [kv, dueMs] = [this.keys.get(from), this.dueMs.get(from)];
     if (kv === undefined) return;
@@ -82,7 +88,7 @@ interface Second {
   readonly at: number;
 }
 
-/** The stores take turns, with a step each second. */
+/** Runs one step per second, using the stores in rotation. */
 async function run(
   etcd: NotedEtcd,
   seconds: number,
@@ -111,21 +117,24 @@ async function deleted({ etcd, store, at }: Second): Promise<void> {
 
 for (const [name, step, leasesMax] of [
   ['a key that is rewritten', hotKey, 6],
-  ['sessions that are touched', touched, 80],
+  ['sessions that are refreshed', touched, 80],
   ['keys that are deleted', deleted, 6],
-  ['writes that are refused', ({ etcd, store }) => etcd.setInVain(store, 'a', monthMs), 6],
+  ['writes whose check fails', ({ etcd, store }) => etcd.setInVain(store, 'a', monthMs), 6],
   ['keys whose TTLs change', changingTtl, 70],
 ] satisfies [string, (second: Second) => unknown, number][]) {
-  sized(`leases stay few with ${name}, even if etcd lists no keys @slow`, async (t) => {
-    const etcd = new NotedEtcd(listsNoKeys);
-    const seconds = times(100, 2_000);
+  sized(
+    `the number of leases stays low with ${name}, even if etcd lists no keys for a lease @slow`,
+    async (t) => {
+      const etcd = new NotedEtcd(listsNoKeys);
+      const seconds = times(100, 2_000);
 
-    await run(etcd, seconds, step);
+      await run(etcd, seconds, step);
 
-    t.deepEqual([...etcd.lost], []);
-    t.true(etcd.leasesMost <= leasesMax, `${etcd.leasesMost} leases`);
-    t.true(etcd.excessMs <= excessMsMax, `${etcd.excessMs} ms`);
-  });
+      t.deepEqual([...etcd.lost], []);
+      t.true(etcd.leasesMost <= leasesMax, `${etcd.leasesMost} leases`);
+      t.true(etcd.excessMs <= excessMsMax, `${etcd.excessMs} ms`);
+    },
+  );
 }
 
 /** Sets, deletes and moves, among many keys that have no TTL. */
@@ -161,7 +170,7 @@ for (const [name, weak] of [
 }
 
 test.serial(
-  'leases stay few without a read of a value, or of a key outside the prefix',
+  'empty leases are revoked without reading any value, or any key outside the prefix',
   async (t) => {
     const etcd = new NotedEtcd();
     const store = etcd.client().store({ prefix: 'app/' });
@@ -183,40 +192,46 @@ test.serial(
   },
 );
 
-test.serial('a key that has left the prefix stays, if any one of six lists has it', async (t) => {
-  for (let right = 1; right <= 6; right += 1) {
-    const etcd = new NotedEtcd();
-    await etcd.until(etcd.client().store({ prefix: 'app/' }).set('a', 0, { ttlMs: monthMs }));
-    etcd.move('app/a', 'beyond');
-    // A put may hide its key until a linearizable read has waited for it.
-    let puts = 1;
-    etcd.intercept = (method, { limit }) => {
-      if (method === 'range' && !limit) {
-        puts += 1;
-        etcd.write({ put: etcd.keys.get('beyond') });
-      }
-      etcd.weak.unlistedShare = puts === right ? 0 : 1;
-    };
+test.serial(
+  'a key that was moved outside the prefix survives if just one of six listings of its lease includes it',
+  async (t) => {
+    for (let right = 1; right <= 6; right += 1) {
+      const etcd = new NotedEtcd();
+      await etcd.until(etcd.client().store({ prefix: 'app/' }).set('a', 0, { ttlMs: monthMs }));
+      etcd.move('app/a', 'beyond');
+      // A put may hide its key until a linearizable read has waited for it.
+      let puts = 1;
+      etcd.intercept = (method, { limit }) => {
+        if (method === 'range' && !limit) {
+          puts += 1;
+          etcd.write({ put: etcd.keys.get('beyond') });
+        }
+        etcd.weak.unlistedShare = puts === right ? 0 : 1;
+      };
 
-    await etcd.pass(10_000);
+      await etcd.pass(10_000);
 
-    t.truthy(etcd.keys.get('beyond'), `list ${right}`);
-  }
-});
+      t.truthy(etcd.keys.get('beyond'), `list ${right}`);
+    }
+  },
+);
 
-test.serial('the list of a member that is behind proves nothing', async (t) => {
-  for (const list of [{ ttl: -1 }, { ttl: 1_000, header: { revision: 1, raftTerm: 1 } }]) {
-    const etcd = new NotedEtcd({ hidesLeases: true });
-    etcd.intercept = (method) => (method === 'leaseTimeToLive' ? list : undefined);
-    await etcd.set(etcd.open(), 'a', monthMs);
+test.serial(
+  'a lease is not revoked because of an empty key list from a lagging member',
+  async (t) => {
+    for (const list of [{ ttl: -1 }, { ttl: 1_000, header: { revision: 1, raftTerm: 1 } }]) {
+      const etcd = new NotedEtcd({ hidesLeases: true });
+      etcd.intercept = (method) => (method === 'leaseTimeToLive' ? list : undefined);
+      await etcd.set(etcd.open(), 'a', monthMs);
 
-    await etcd.pass(10_000);
+      await etcd.pass(10_000);
 
-    t.truthy(etcd.keys.get('a'));
-  }
-});
+      t.truthy(etcd.keys.get('a'));
+    }
+  },
+);
 
-test.serial('the scan also finds the records of once', async (t) => {
+test.serial('a lease that holds only idempotency records is not revoked as empty', async (t) => {
   const etcd = new NotedEtcd(listsNoKeys);
   const store = etcd.client().store({ prefix: 'app/' });
   await etcd.until(store.increment('a', 1, { once: 'first' }));
@@ -226,23 +241,26 @@ test.serial('the scan also finds the records of once', async (t) => {
   t.is(await etcd.until(store.increment('a', 1, { once: 'first' })), 1);
 });
 
-test.serial('scans take a hundredth of the time, unless many leases wait', async (t) => {
-  const scansWith = async (emptyLeasesMax: number): Promise<number> => {
-    const etcd = new NotedEtcd();
-    const client = etcd.client({}, { emptyLeasesMax });
-    client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
-    let scans = 0;
-    etcd.intercept = (method, { limit }) => {
-      if (method === 'range' && limit > 0) scans += 1;
+test.serial(
+  'scans for empty leases take about 1% of the time, but run more often when many leases are waiting',
+  async (t) => {
+    const scansWith = async (emptyLeasesMax: number): Promise<number> => {
+      const etcd = new NotedEtcd();
+      const client = etcd.client({}, { emptyLeasesMax });
+      client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+      let scans = 0;
+      etcd.intercept = (method, { limit }) => {
+        if (method === 'range' && limit > 0) scans += 1;
+      };
+      await run(etcd, 60, hotKey, [client.store()]);
+      return scans;
     };
-    await run(etcd, 60, hotKey, [client.store()]);
-    return scans;
-  };
 
-  t.deepEqual([await scansWith(1_000), await scansWith(10)], [2, 6]);
-});
+    t.deepEqual([await scansWith(1_000), await scansWith(10)], [2, 6]);
+  },
+);
 
-test.serial('a lease is revoked later if its scan or its revoke has failed', async (t) => {
+test.serial('an empty lease is revoked later if the first scan or revocation fails', async (t) => {
   for (const failing of ['range', 'leaseRevoke']) {
     const etcd = new NotedEtcd();
     await etcd.set(etcd.open(), 'a', monthMs);
@@ -259,23 +277,26 @@ test.serial('a lease is revoked later if its scan or its revoke has failed', asy
   }
 });
 
-test.serial('no write gets a lease whose scan has begun', async (t) => {
-  const etcd = new NotedEtcd(listsNoKeys);
-  const client = etcd.client();
-  const store = client.store();
-  client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
-  await etcd.set(store, 'a', monthMs);
-  etcd.delete('a');
-  await etcd.pass(2_100);
+test.serial(
+  'a write does not reuse a lease that is being scanned for revocation, so its key survives',
+  async (t) => {
+    const etcd = new NotedEtcd(listsNoKeys);
+    const client = etcd.client();
+    const store = client.store();
+    client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+    await etcd.set(store, 'a', monthMs);
+    etcd.delete('a');
+    await etcd.pass(2_100);
 
-  await etcd.set(store, 'b', monthMs - 2_000);
-  await etcd.pass(10_000);
+    await etcd.set(store, 'b', monthMs - 2_000);
+    await etcd.pass(10_000);
 
-  t.truthy(etcd.keys.get('b'));
-});
+    t.truthy(etcd.keys.get('b'));
+  },
+);
 
 test.serial(
-  'a lease whose revoke has failed gets no key, since the revoke may still land',
+  'a lease is not reused after its revocation times out, because the request may still arrive',
   async (t) => {
     const etcd = new NotedEtcd();
     const client = etcd.client();
@@ -294,70 +315,85 @@ test.serial(
   },
 );
 
-test.serial('a store that closes revokes its empty leases, and no others', async (t) => {
-  const etcd = new NotedEtcd(listsNoKeys);
-  const store = etcd.open();
-  for (const [at, key] of ['kept', 'moved', 'deleted'].entries()) {
-    await etcd.set(store, key, (at + 1) * monthMs);
-  }
-  etcd.move('moved', 'there');
-  etcd.delete('deleted');
+test.serial(
+  "close() revokes the store's empty leases and keeps those that have keys",
+  async (t) => {
+    const etcd = new NotedEtcd(listsNoKeys);
+    const store = etcd.open();
+    for (const [at, key] of ['kept', 'moved', 'deleted'].entries()) {
+      await etcd.set(store, key, (at + 1) * monthMs);
+    }
+    etcd.move('moved', 'there');
+    etcd.delete('deleted');
 
-  await etcd.until(store.close());
-  etcd.look();
+    await etcd.until(store.close());
+    etcd.look();
 
-  t.deepEqual([[...etcd.lost], etcd.leases.all.size], [[], 2]);
-});
+    t.deepEqual([[...etcd.lost], etcd.leases.all.size], [[], 2]);
+  },
+);
 
-test.serial('one list after the scan is enough without a prefix, or without a write', async (t) => {
-  for (const prefix of ['', 'app/']) {
-    const etcd = new NotedEtcd();
-    await etcd.until(etcd.client().store({ prefix }).set('a', 0, { ttlMs: monthMs }));
-    etcd.delete(`${prefix}a`);
-    if (prefix === '') etcd.intercept = () => etcd.fill(1);
+test.serial(
+  'an empty lease is listed only once more after the scan if there is no prefix or no concurrent write',
+  async (t) => {
+    for (const prefix of ['', 'app/']) {
+      const etcd = new NotedEtcd();
+      await etcd.until(etcd.client().store({ prefix }).set('a', 0, { ttlMs: monthMs }));
+      etcd.delete(`${prefix}a`);
+      if (prefix === '') etcd.intercept = () => etcd.fill(1);
 
-    await etcd.pass(10_000);
+      await etcd.pass(10_000);
 
-    t.like(etcd.calls, { leaseTimeToLive: 2, leaseRevoke: 1 });
-  }
-});
+      t.like(etcd.calls, { leaseTimeToLive: 2, leaseRevoke: 1 });
+    }
+  },
+);
 
-test.serial('many empty leases end the pause after a slow scan of few keys', async (t) => {
-  const etcd = new NotedEtcd();
-  const client = etcd.client();
-  client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
-  const store = client.store();
-  await run(etcd, 5, hotKey, [store]);
-
-  for (let at = 0; at < 150; at += 1) await etcd.set(store, 'hot', monthMs + 5_000 * at);
-  await etcd.pass(10_000);
-
-  t.true(etcd.leases.all.size < 50, `${etcd.leases.all.size} leases`);
-});
-
-test.serial('a store that closes scans more keys for more empty leases', async (t) => {
-  const etcd = new NotedEtcd();
-  const store = etcd.client({}, { closingKeysMax: 10 }).store();
-  etcd.fill(25);
-  for (const months of [1, 2, 3, 4]) await etcd.set(store, 'hot', months * monthMs);
-
-  await etcd.until(store.close());
-
-  t.is(etcd.leases.all.size, 1);
-});
-
-test.serial('a store that closes during any step still revokes the lease', async (t) => {
-  for (let afterMs = 1_800; afterMs < 2_400; afterMs += 30) {
+test.serial(
+  'many empty leases cut short the pause that follows a slow scan of a few keys',
+  async (t) => {
     const etcd = new NotedEtcd();
     const client = etcd.client();
-    const store = client.store({ prefix: 'app/' });
-    await etcd.set(store, 'a', monthMs);
-    await etcd.until(store.set('a', 1));
-    client.hazards.add((way) => (way === 'request' ? 50 : 0));
-    await etcd.pass(afterMs);
+    client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+    const store = client.store();
+    await run(etcd, 5, hotKey, [store]);
+
+    for (let at = 0; at < 150; at += 1) await etcd.set(store, 'hot', monthMs + 5_000 * at);
+    await etcd.pass(10_000);
+
+    t.true(etcd.leases.all.size < 50, `${etcd.leases.all.size} leases`);
+  },
+);
+
+test.serial(
+  'close() scans beyond its usual key limit when there are several empty leases to revoke',
+  async (t) => {
+    const etcd = new NotedEtcd();
+    const store = etcd.client({}, { closingKeysMax: 10 }).store();
+    etcd.fill(25);
+    for (const months of [1, 2, 3, 4]) await etcd.set(store, 'hot', months * monthMs);
 
     await etcd.until(store.close());
 
-    t.is(etcd.leases.all.size, 0, `after ${afterMs} ms`);
-  }
-});
+    t.is(etcd.leases.all.size, 1);
+  },
+);
+
+test.serial(
+  'an empty lease is revoked no matter which step of the cleanup close() interrupts',
+  async (t) => {
+    for (let afterMs = 1_800; afterMs < 2_400; afterMs += 30) {
+      const etcd = new NotedEtcd();
+      const client = etcd.client();
+      const store = client.store({ prefix: 'app/' });
+      await etcd.set(store, 'a', monthMs);
+      await etcd.until(store.set('a', 1));
+      client.hazards.add((way) => (way === 'request' ? 50 : 0));
+      await etcd.pass(afterMs);
+
+      await etcd.until(store.close());
+
+      t.is(etcd.leases.all.size, 0, `after ${afterMs} ms`);
+    }
+  },
+);

@@ -1,6 +1,9 @@
 /**
- * Keys on etcd expire on time although etcd deletes them late: after an election, on a shared
- * lease, on later pages, and in writes at etcd's limits. A wrong clock destroys nothing by reading.
+ * Tests that keys on the simulated etcd expire on time although etcd deletes them late: after an
+ * election, on a shared lease, on later pages of a scan, and in writes at etcd's limits. Also tests
+ * that a client with a wrong clock deletes nothing by reading.
+ *
+ * Each lease id encodes the time window in which the keys of that lease expire.
  */
 import test from 'ava';
 import { sleep } from '../../src/base/time/clock.js';
@@ -30,7 +33,7 @@ async function passMinuteWithElection({ etcd, pass }): Promise<void> {
   await pass(1_000);
 }
 
-test('a lease id holds its window, and is due from the start of the window', (t) => {
+test('a lease id encodes its expiry window, and counts as due from the start of that window', (t) => {
   const fromMs = Date.UTC(2031, 5, 7, 1, 2, 3, 4);
   const numberOf = (id: string): bigint => BigInt(`0x${id}`);
   for (const widthMs of widthsMs) {
@@ -54,7 +57,7 @@ for (const [name, setup] of Object.entries({
   'etcd 3.7 with separateLocks': { weak: { hidesLeases: true }, options: { separateLocks: true } },
 })) {
   onEtcd(
-    `${name}: every call treats a key as missing whose lease an election has restarted`,
+    `${name}: every call treats an expired key as missing, even if an election renewed its lease`,
     async (t, stage) => {
       for (const [what, [call, expected]] of Object.entries(callsOnExpiredKey)) {
         const revision = await setKeysAround(stage.store, minute);
@@ -129,16 +132,21 @@ onEtcd(
   { limits: { pageKeys: 1 } },
 );
 
-onEtcd('a late expire cannot revive a key that was read as missing', async (t, stage) => {
-  const { etcd, store, pass } = stage;
-  const slow = etcd.client();
-  await store.set('a', 1, { ttlMs: 300 });
-  slow.hazards.add((direction, method) => (direction === 'request' && method === 'txn' ? 600 : 0));
-  const renewing = slow.store().expire('a', 60_000);
-  await pass(400);
+onEtcd(
+  'a delayed expire() cannot revive a key that was already read as expired',
+  async (t, stage) => {
+    const { etcd, store, pass } = stage;
+    const slow = etcd.client();
+    await store.set('a', 1, { ttlMs: 300 });
+    slow.hazards.add((direction, method) =>
+      direction === 'request' && method === 'txn' ? 600 : 0,
+    );
+    const renewing = slow.store().expire('a', 60_000);
+    await pass(400);
 
-  t.deepEqual([await store.get('a'), await renewing], [undefined, false]);
-});
+    t.deepEqual([await store.get('a'), await renewing], [undefined, false]);
+  },
+);
 
 onEtcd('a client whose clock is an hour ahead deletes nothing by reading', async (t, stage) => {
   const { etcd, store } = stage;
@@ -149,15 +157,18 @@ onEtcd('a client whose clock is an hour ahead deletes nothing by reading', async
   t.is(await store.count(), 2);
 });
 
-onEtcd('a client whose clock is far ahead leaves a short lease alone', async (t, stage) => {
-  const { etcd, store } = stage;
-  const ahead = Object.assign(etcd.client(), { skewMs: 3_600_000 }).store();
-  await store.set('a', 1, { ttlMs: 3_000 });
+onEtcd(
+  'a client whose clock is an hour ahead does not revoke a short lease by reading its key',
+  async (t, stage) => {
+    const { etcd, store } = stage;
+    const ahead = Object.assign(etcd.client(), { skewMs: 3_600_000 }).store();
+    await store.set('a', 1, { ttlMs: 3_000 });
 
-  t.deepEqual([await ahead.get('a'), await store.get('a')], [undefined, 1]);
-});
+    t.deepEqual([await ahead.get('a'), await store.get('a')], [undefined, 1]);
+  },
+);
 
-onEtcd('a scan does not ask about each lease that expired long ago', async (t, stage) => {
+onEtcd('count() sends no extra request for leases that expired long ago', async (t, stage) => {
   const { etcd, store, pass } = stage;
   for (const [key, at] of entriesOf(20)) await store.set(key, at, { ttlMs: 600_000 + 1_000 * at });
   await pass(590_000);
@@ -170,16 +181,19 @@ onEtcd('a scan does not ask about each lease that expired long ago', async (t, s
   t.deepEqual(methods, ['range']);
 });
 
-onEtcd('steady writes with a short TTL share leases', async (t, { store, pass }) => {
-  const leases = new Set();
-  for (const [key, at] of entriesOf(160)) {
-    await store.set(key, at, { ttlMs: 100 });
-    leases.add((await store.entry(key)).leaseId);
-    await pass(1);
-  }
+onEtcd(
+  'a steady stream of writes with a short TTL shares a small number of leases',
+  async (t, { store, pass }) => {
+    const leases = new Set();
+    for (const [key, at] of entriesOf(160)) {
+      await store.set(key, at, { ttlMs: 100 });
+      leases.add((await store.entry(key)).leaseId);
+      await pass(1);
+    }
 
-  t.true(leases.size <= 12, `${leases.size} leases`);
-});
+    t.true(leases.size <= 12, `${leases.size} leases`);
+  },
+);
 
 onEtcd(
   'a transaction finishes its scan although keys on a later page keep expiring',
@@ -203,17 +217,20 @@ onEtcd(
   { limits: { pageKeys: 2 } },
 );
 
-onEtcd('a stale read, and a read of an etcd without writes, omit the key', async (t, stage) => {
-  const { etcd, store, pass } = stage;
-  await store.set('a', 1, { ttlMs: 100 });
-  await pass(100);
+onEtcd(
+  'an expired key is missing from a stale read, and from a read while etcd rejects all writes',
+  async (t, stage) => {
+    const { etcd, store, pass } = stage;
+    await store.set('a', 1, { ttlMs: 100 });
+    await pass(100);
 
-  t.is(await store.get('a', { consistency: 'stale' }), undefined);
-  etcd.corrupt();
-  t.is(await store.get('a'), undefined);
-});
+    t.is(await store.get('a', { consistency: 'stale' }), undefined);
+    etcd.corrupt();
+    t.is(await store.get('a'), undefined);
+  },
+);
 
-onEtcd('a write with 128 checks notices that one of its keys has expired', async (t, stage) => {
+onEtcd('a write with 128 checks fails if one of the checked keys has expired', async (t, stage) => {
   const { store, pass } = stage;
   const entries = entriesOf(127);
   const atomic = store.atomic();
@@ -230,38 +247,47 @@ onEtcd('a write with 128 checks notices that one of its keys has expired', async
   t.false((await checks().commit()).succeeded);
 });
 
-onEtcd('a transaction runs again if a key in its range expires meanwhile', async (t, stage) => {
-  const { store, pass } = stage;
-  await store.set('k/a', 1, { ttlMs: 100 });
+onEtcd(
+  'a transaction is retried if a key in a range that it has read expires before the commit',
+  async (t, stage) => {
+    const { store, pass } = stage;
+    await store.set('k/a', 1, { ttlMs: 100 });
 
-  await store.transaction(async (tx) => {
-    tx.set('count', await tx.count({ prefix: 'k/' }));
-    await pass(100);
-  });
+    await store.transaction(async (tx) => {
+      tx.set('count', await tx.count({ prefix: 'k/' }));
+      await pass(100);
+    });
 
-  t.is(await store.get('count'), 0);
-});
+    t.is(await store.get('count'), 0);
+  },
+);
 
-onEtcd('stores that want the same lease id each get their own', async (t, { etcd }) => {
-  const stores = Array.from({ length: 6 }, () => etcd.client({ latencyMsMax: 1 }).store());
+onEtcd(
+  'six stores that compute the same lease id each get a separate lease',
+  async (t, { etcd }) => {
+    const stores = Array.from({ length: 6 }, () => etcd.client({ latencyMsMax: 1 }).store());
 
-  await Promise.all(stores.map((store, at) => store.set(`k${at}`, 1, minute)));
+    await Promise.all(stores.map((store, at) => store.set(`k${at}`, 1, minute)));
 
-  t.is(new Set((await all(stores[0].entries())).map(({ leaseId }) => leaseId)).size, 6);
-});
+    t.is(new Set((await all(stores[0].entries())).map(({ leaseId }) => leaseId)).size, 6);
+  },
+);
 
-onEtcd('a TTL starts again if etcd was slow to grant the lease', async (t, { etcd }) => {
-  const client = etcd.client();
-  const delaysMs = [900, 900];
-  client.hazards.add((_, method) => (method === 'leaseGrant' && delaysMs.pop()) || 0);
-  const store = client.store();
+onEtcd(
+  'a short TTL is counted anew if etcd is slow to grant the lease, so the key does not expire early',
+  async (t, { etcd }) => {
+    const client = etcd.client();
+    const delaysMs = [900, 900];
+    client.hazards.add((_, method) => (method === 'leaseGrant' && delaysMs.pop()) || 0);
+    const store = client.store();
 
-  await store.set('a', 1, { ttlMs: 500 });
+    await store.set('a', 1, { ttlMs: 500 });
 
-  t.is(await store.get('a'), 1);
-});
+    t.is(await store.get('a'), 1);
+  },
+);
 
-onEtcd('calls that meet no expired key need no further request', async (t, { etcd, store }) => {
+onEtcd('calls that encounter no expired key take one request each', async (t, { etcd, store }) => {
   const { revision } = await store.setMany(entriesOf(3), minute);
   const methods = [];
   etcd.before = (method) => void methods.push(method);

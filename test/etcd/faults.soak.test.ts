@@ -1,6 +1,6 @@
 /**
- * A member of a real etcd is killed in the middle of writes, watches and locks. Nothing waits for a
- * time: the next step comes when enough has happened.
+ * Tests writes, watches and locks on a real etcd while its members are killed or hang. The tests
+ * don't sleep: each fault starts after a given number of calls has succeeded.
  */
 import { once } from 'node:events';
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
@@ -17,7 +17,7 @@ import { ask, etcdOfFile, leaseNamed, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
 
-/** Counts what goes well, and tells when it is enough. */
+/** Counts successful calls, and lets a test wait for a number of further ones. */
 class Count {
   #value = 0;
   readonly #waits = new Set<{ readonly value: number; readonly resolve: () => void }>();
@@ -33,7 +33,7 @@ class Count {
   }
 }
 
-/** Kills the leader, and then a follower, while `good` goes on. Both come back. */
+/** Kills and restarts the leader and then a follower, waiting for 100 successes between steps. */
 async function killTwo(members: EtcdMembers, good: Count): Promise<void> {
   const portOf = (address: string): number => Number(address.split(':')[1]);
   await good.more(100);
@@ -58,37 +58,40 @@ async function openStores(members: EtcdMembers, count: number): Promise<Store[]>
 }
 
 for (const workload of ['register', 'cas'] as const) {
-  withEtcd(`${workload}: a history is linearizable while members are killed`, async (t) => {
-    const members = await etcd();
-    const stores = await openStores(members, 6);
-    await stores[0]?.delete({ prefix: '' });
-    const events: HistoryEvent[] = [];
-    const good = new Count();
-    const enough = new AbortController();
-    const recorder = new HistoryRecorder({
-      stores,
-      workload,
-      seed: 1,
-      clock: systemClock,
-      endMs: Number.POSITIVE_INFINITY,
-      signal: enough.signal,
-      // Longer than an election.
-      timeoutMs: 3_000,
-      onEvent: (event) => {
-        events.push(event);
-        if (event.type === 'ok') good.add();
-      },
-    });
+  withEtcd(
+    `${workload}: the history of calls is linearizable while members are killed`,
+    async (t) => {
+      const members = await etcd();
+      const stores = await openStores(members, 6);
+      await stores[0]?.delete({ prefix: '' });
+      const events: HistoryEvent[] = [];
+      const good = new Count();
+      const enough = new AbortController();
+      const recorder = new HistoryRecorder({
+        stores,
+        workload,
+        seed: 1,
+        clock: systemClock,
+        endMs: Number.POSITIVE_INFINITY,
+        signal: enough.signal,
+        // Longer than an election.
+        timeoutMs: 3_000,
+        onEvent: (event) => {
+          events.push(event);
+          if (event.type === 'ok') good.add();
+        },
+      });
 
-    const running = recorder.run();
-    await killTwo(members, good);
-    enough.abort();
-    await running;
+      const running = recorder.run();
+      await killTwo(members, good);
+      enough.abort();
+      await running;
 
-    const { verdict } = await checkHistory(operationsOf(events));
-    t.is(verdict, 'linearizable');
-    await Promise.all(stores.map((store) => store.close()));
-  });
+      const { verdict } = await checkHistory(operationsOf(events));
+      t.is(verdict, 'linearizable');
+      await Promise.all(stores.map((store) => store.close()));
+    },
+  );
 }
 
 interface Written {
@@ -96,7 +99,7 @@ interface Written {
   readonly isDone: boolean;
 }
 
-/** Writes new keys until the signal. Settles what has an unknown outcome. */
+/** Writes new keys until `signal` aborts, and calls `settle()` after each failure. */
 async function writeKeys(store: Store, name: string, good: Count, signal: AbortSignal) {
   const written: Written[] = [];
   for (let at = 0; !signal.aborted; at += 1) {
@@ -113,30 +116,33 @@ async function writeKeys(store: Store, name: string, good: Count, signal: AbortS
   return written;
 }
 
-withEtcd('every write is settled, and every watch complete, when members are killed', async (t) => {
-  const members = await etcd();
-  const [store, ...writers] = await openExact(members, 5);
-  await store.delete({ prefix: '' });
-  const { revision: since } = await store.set('start', 1);
-  const watches = writers.map((writer) => writer.watch({}, { since }));
-  const good = new Count();
-  const enough = new AbortController();
+withEtcd(
+  "while members are killed, settle() determines every write's outcome and watches miss no change",
+  async (t) => {
+    const members = await etcd();
+    const [store, ...writers] = await openExact(members, 5);
+    await store.delete({ prefix: '' });
+    const { revision: since } = await store.set('start', 1);
+    const watches = writers.map((writer) => writer.watch({}, { since }));
+    const good = new Count();
+    const enough = new AbortController();
 
-  const writing = writers.map((writer, at) => writeKeys(writer, `w${at}`, good, enough.signal));
-  const seen = watches.map((watch) => until(watch, 'end'));
-  await killTwo(members, good);
-  enough.abort();
-  const written = (await Promise.all(writing)).flat();
-  await store.set('end', 1);
+    const writing = writers.map((writer, at) => writeKeys(writer, `w${at}`, good, enough.signal));
+    const seen = watches.map((watch) => until(watch, 'end'));
+    await killTwo(members, good);
+    enough.abort();
+    const written = (await Promise.all(writing)).flat();
+    await store.set('end', 1);
 
-  const [first = [], ...others] = await Promise.all(seen);
-  for (const other of others) t.deepEqual(other, first);
-  t.deepEqual(await until(store.watch({}, { since }), 'end'), first);
-  const keys = first.flatMap(({ changes }) => changes.map(({ key }) => key));
-  const done = written.filter(({ isDone }) => isDone).map(({ key }) => key);
-  t.deepEqual(keys.slice(0, -1).sort(), done.sort());
-  await Promise.all([store, ...writers].map((one) => one.close()));
-});
+    const [first = [], ...others] = await Promise.all(seen);
+    for (const other of others) t.deepEqual(other, first);
+    t.deepEqual(await until(store.watch({}, { since }), 'end'), first);
+    const keys = first.flatMap(({ changes }) => changes.map(({ key }) => key));
+    const done = written.filter(({ isDone }) => isDone).map(({ key }) => key);
+    t.deepEqual(keys.slice(0, -1).sort(), done.sort());
+    await Promise.all([store, ...writers].map((one) => one.close()));
+  },
+);
 
 async function openExact(members: EtcdMembers, count: number): Promise<[Store, ...Store[]]> {
   const open = (): Promise<Store> => openEtcdStore(urlOf(members), { exactlyOnce: true });
@@ -158,7 +164,7 @@ withEtcd('a lock has one holder at a time while members are killed', async (t) =
         tokens.push(lock.token);
         holders += 1;
         holdersMax = Math.max(holdersMax, holders);
-        // The lock may be lost while nobody can be reached. Then another one may have it.
+        // The lock can be lost while no member is reachable, and another client may then hold it.
         const left = new Promise<void>((resolve) => {
           lock.signal.addEventListener('abort', () => resolve());
         }).then(() => {
@@ -187,7 +193,7 @@ withEtcd('a lock has one holder at a time while members are killed', async (t) =
   await Promise.all(stores.map((store) => store.close()));
 });
 
-withEtcd('a watch and a waiter go on when their member hangs', async (t) => {
+withEtcd('a watch and a pending lock() continue when the member that they use hangs', async (t) => {
   const members = await etcd();
   const { port } = await members.leader();
   const at = members.addresses.indexOf(`127.0.0.1:${port}`);
@@ -222,7 +228,7 @@ withEtcd('a lease that has survived a leader change detects its revocation promp
   await store.set('term', 'new');
   await members.restart(port);
 
-  // A leader that wakes from a hang does the same.
+  // Revoke the lease, as a leader can when it resumes after a hang.
   await ask(members, 'lease/revoke', leaseNamed(lease.id));
 
   await lost;

@@ -1,4 +1,7 @@
-/** Locks exclude those of etcd's own clients: `etcdctl lock`, and the lock service used here. */
+/**
+ * Tests that balsa's locks are compatible with etcd's native locks, which `etcdctl lock` uses. The
+ * tests take native locks through etcd's lock service.
+ */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all } from '../api/suite/stage.js';
 import { ask, base64, etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from './members.js';
@@ -6,7 +9,7 @@ import { ask, base64, etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from 
 const etcd = etcdOfFile(quickEtcd);
 const patient = { requestTimeoutMs: 60_000 };
 
-withEtcd('our lock and that of another client exclude each other', async (t) => {
+withEtcd('a balsa lock and a native etcd lock with the same name exclude each other', async (t) => {
   const members = await etcd();
   await using store = await openEtcdStore(urlOf(members), { ...patient, prefix: 'app/' });
   const happened: string[] = [];
@@ -34,17 +37,20 @@ withEtcd('our lock and that of another client exclude each other', async (t) => 
   t.deepEqual(happened, ['we release it', 'they have it', 'they release it', 'we have it']);
 });
 
-withEtcd("breakLock releases another client's lock and leaves its lease intact", async (t) => {
-  const members = await etcd();
-  await using store = await openEtcdStore(urlOf(members), patient);
-  await ask(members, 'lease/grant', { ID: 42, TTL: 600 });
-  await store.set('theirs', 1, { leaseId: '2a' });
-  await ask(members, 'lock/lock', { name: base64('gate'), lease: 42 });
-  const next = store.lock('gate');
-  await waitersAre(store, 'gate', 1);
+withEtcd(
+  "breakLock() releases another client's native lock and leaves its lease intact",
+  async (t) => {
+    const members = await etcd();
+    await using store = await openEtcdStore(urlOf(members), patient);
+    await ask(members, 'lease/grant', { ID: 42, TTL: 600 });
+    await store.set('theirs', 1, { leaseId: '2a' });
+    await ask(members, 'lock/lock', { name: base64('gate'), lease: 42 });
+    const next = store.lock('gate');
+    await waitersAre(store, 'gate', 1);
 
-  t.true(await store.breakLock('gate'));
+    t.true(await store.breakLock('gate'));
 
-  await (await next).release();
-  t.is(await store.get('theirs'), 1);
-});
+    await (await next).release();
+    t.is(await store.get('theirs'), 1);
+  },
+);

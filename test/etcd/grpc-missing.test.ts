@@ -1,4 +1,7 @@
-/** The advice of `RAFT_GRPC_MISSING` depends on why @grpc/grpc-js could not be loaded. */
+/**
+ * Tests that the advice in a `RAFT_GRPC_MISSING` error matches the reason why @grpc/grpc-js could
+ * not be loaded.
+ */
 import test from 'ava';
 import type { RaftError } from '../../src/base/errors.js';
 import { loadGrpc } from '../../src/etcd/connection/grpc.js';
@@ -44,7 +47,7 @@ const kinds: readonly { kind: string; advice: string; reasons: readonly string[]
 ];
 
 for (const { kind, advice, reasons } of kinds) {
-  test(`a gRPC package that ${kind}`, async (t) => {
+  test(`RAFT_GRPC_MISSING explains that a gRPC package that ${kind}`, async (t) => {
     for (const reason of reasons) {
       // Only the first line is shown, and only that line selects the advice.
       const failure = new Error(`${reason}\nRequire stack:\n- '@grpc/grpc-js'`);

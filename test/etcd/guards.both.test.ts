@@ -1,4 +1,7 @@
-/** What etcd can decide takes one request. A range takes a comparison for each of its keys. */
+/**
+ * Tests conditional writes on a real etcd. A condition that etcd can evaluate takes one request,
+ * and a range that a transaction has read takes one comparison per key.
+ */
 import { loadEnvironment } from '../../src/etcd/environment.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
@@ -40,7 +43,7 @@ async function withoutBackground(t, options) {
   return { relay, store };
 }
 
-/** Each succeeds if `a` is `large` and has a TTL. The key then has a TTL or not. */
+/** Writes that succeed if `a` equals `large` and has a TTL, and whether `a` keeps a TTL. */
 const writes = {
   expire: [(store, options) => store.expire('a', long.ttlMs, options), true],
   persist: [(store, options) => store.persist('a', options), false],
@@ -52,57 +55,66 @@ const writes = {
 
 for (const exactlyOnce of [false, true]) {
   const register = exactlyOnce ? soakWithEtcd : withEtcd;
-  register(`a guarded write reads nothing first (exactlyOnce: ${exactlyOnce})`, async (t) => {
-    const { relay, store } = await withoutBackground(t, { exactlyOnce });
+  register(
+    `a conditional write takes one request, with no read first (exactlyOnce: ${exactlyOnce})`,
+    async (t) => {
+      const { relay, store } = await withoutBackground(t, { exactlyOnce });
 
-    for (const [name, [write, hasTtl]] of Object.entries(writes)) {
-      for (const options of [{}, { once: name }]) {
-        const { revision } = await store.set('a', large, long);
-        const [{ length }, bytes] = [relay.methods, relay.answerBytes];
+      for (const [name, [write, hasTtl]] of Object.entries(writes)) {
+        for (const options of [{}, { once: name }]) {
+          const { revision } = await store.set('a', large, long);
+          const [{ length }, bytes] = [relay.methods, relay.answerBytes];
 
-        const result = await write(store, options);
+          const result = await write(store, options);
 
-        const methods = relay.methods.slice(length).filter((one) => !one.startsWith('Lease'));
-        t.deepEqual([result.succeeded ?? result, methods], [true, ['Txn']], name);
-        t.true(relay.answerBytes - bytes < large.length);
-        const entry = await store.entry('a');
-        t.deepEqual([entry.value, entry.revision], [large, revision + 1], name);
-        t.is(entry.leaseId !== undefined, hasTtl, name);
+          const methods = relay.methods.slice(length).filter((one) => !one.startsWith('Lease'));
+          t.deepEqual([result.succeeded ?? result, methods], [true, ['Txn']], name);
+          t.true(relay.answerBytes - bytes < large.length);
+          const entry = await store.entry('a');
+          t.deepEqual([entry.value, entry.revision], [large, revision + 1], name);
+          t.is(entry.leaseId !== undefined, hasTtl, name);
+        }
       }
-    }
-  });
+    },
+  );
 }
 
-withEtcd('keepTtl holds if a key goes and comes between the attempts of a write', async (t) => {
-  const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
-  await other.set('old', 0, long);
-  void relay.next(/Txn/, (exchange) => exchange.pass());
-  void relay.next(/Txn/, async (exchange) => {
-    const pass = await exchange.delay();
-    await other.atomic().delete('old').set('new', 0, long).commit();
-    pass();
-  });
+withEtcd(
+  'keepTtl stays correct if keys are deleted and created between the attempts of a write',
+  async (t) => {
+    const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
+    await other.set('old', 0, long);
+    void relay.next(/Txn/, (exchange) => exchange.pass());
+    void relay.next(/Txn/, async (exchange) => {
+      const pass = await exchange.delay();
+      await other.atomic().delete('old').set('new', 0, long).commit();
+      pass();
+    });
 
-  await store.setMany(Object.entries({ old: 1, new: 1 }), { keepTtl: true });
+    await store.setMany(Object.entries({ old: 1, new: 1 }), { keepTtl: true });
 
-  t.deepEqual(await store.getMany(['old', 'new']), [1, 1]);
-  t.is(await store.ttl('old'), Infinity);
-  t.true((await store.ttl('new')) < Infinity);
-});
+    t.deepEqual(await store.getMany(['old', 'new']), [1, 1]);
+    t.is(await store.ttl('old'), Infinity);
+    t.true((await store.ttl('new')) < Infinity);
+  },
+);
 
-soakWithEtcd('a guarded write that a proxy sends twice is done once', async (t) => {
-  const { relay, store } = await behindRelay(t, { exactlyOnce: true });
+soakWithEtcd(
+  'with exactlyOnce, a conditional write that a proxy sends twice is applied once',
+  async (t) => {
+    const { relay, store } = await behindRelay(t, { exactlyOnce: true });
 
-  for (const [name, [write]] of Object.entries(writes)) {
-    const { revision } = await store.set('a', large, long);
-    void relay.next(/Txn/, (exchange) => exchange.passTwice());
+    for (const [name, [write]] of Object.entries(writes)) {
+      const { revision } = await store.set('a', large, long);
+      void relay.next(/Txn/, (exchange) => exchange.passTwice());
 
-    const result = await write(store, {});
+      const result = await write(store, {});
 
-    t.true(result.succeeded ?? result, name);
-    t.is((await store.entry('a')).revision, revision + 1, name);
-  }
-});
+      t.true(result.succeeded ?? result, name);
+      t.is((await store.entry('a')).revision, revision + 1, name);
+    }
+  },
+);
 
 const meanwhile = {
   'a new key': [(other) => other.set('k/c', 1), 2],
@@ -112,53 +124,59 @@ const meanwhile = {
   'a key of another prefix': [(_, neighbour) => neighbour.set('k/c', 1), 1],
 } as const;
 
-withEtcd('etcd itself checks a range, after the commit has read it', async (t) => {
-  const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
-  const neighbour = await open(t, { prefix: `${t.title}0` });
+withEtcd(
+  'a transaction is retried if a range that it read changes just before etcd commits it',
+  async (t) => {
+    const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
+    const neighbour = await open(t, { prefix: `${t.title}0` });
 
-  for (const [name, [change, expected]] of Object.entries(meanwhile)) {
-    await store.setMany(Object.entries({ 'k/a': 1, 'k/b': 1 }));
-    void relay.next(/Txn/, async (exchange) => {
-      const pass = await exchange.delay();
-      await change(other, neighbour);
-      pass();
+    for (const [name, [change, expected]] of Object.entries(meanwhile)) {
+      await store.setMany(Object.entries({ 'k/a': 1, 'k/b': 1 }));
+      void relay.next(/Txn/, async (exchange) => {
+        const pass = await exchange.delay();
+        await change(other, neighbour);
+        pass();
+      });
+      let runs = 0;
+
+      await store.transaction(async (tx) => {
+        runs += 1;
+        tx.set('count', await tx.count({ gte: 'k' }));
+      });
+
+      t.deepEqual(
+        [runs, await store.get('count')],
+        [expected, await store.count({ gte: 'k' })],
+        name,
+      );
+    }
+  },
+);
+
+soakWithEtcd(
+  'a transaction that writes can read 127 keys of a range, or 125 with retry and once',
+  async (t) => {
+    const [{ relay, store }, patient] = [await behindRelay(t), await open(t, { retry: true })];
+    const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
+    await store.setMany(keys.map((key) => [key, 0]));
+    await store.lock('k1');
+    const add = (limit: number) => async (tx) => {
+      for await (const key of tx.keys({ prefix: 'k', limit })) tx.set(key, (await tx.get(key)) + 1);
+    };
+    const { length } = relay.methods;
+    const count = async (tx) => tx.set('count', await tx.count({ prefix: 'k' }));
+
+    await t.throwsAsync(store.transaction(count), {
+      code: 'RAFT_INVALID_OPTION',
+      message: /for etcd\. .* at least 129 checks .* the limit is 128/,
     });
-    let runs = 0;
 
-    await store.transaction(async (tx) => {
-      runs += 1;
-      tx.set('count', await tx.count({ gte: 'k' }));
-    });
-
-    t.deepEqual(
-      [runs, await store.get('count')],
-      [expected, await store.count({ gte: 'k' })],
-      name,
-    );
-  }
-});
-
-soakWithEtcd('a transaction that writes may read 127 keys in a range', async (t) => {
-  const [{ relay, store }, patient] = [await behindRelay(t), await open(t, { retry: true })];
-  const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
-  await store.setMany(keys.map((key) => [key, 0]));
-  await store.lock('k1');
-  const add = (limit: number) => async (tx) => {
-    for await (const key of tx.keys({ prefix: 'k', limit })) tx.set(key, (await tx.get(key)) + 1);
-  };
-  const { length } = relay.methods;
-  const count = async (tx) => tx.set('count', await tx.count({ prefix: 'k' }));
-
-  await t.throwsAsync(store.transaction(count), {
-    code: 'RAFT_INVALID_OPTION',
-    message: /for etcd\. .* at least 129 checks .* the limit is 128/,
-  });
-
-  t.false(relay.methods.slice(length).includes('Txn'));
-  t.is(await codeOf(() => store.transaction(add(128))), 'RAFT_INVALID_OPTION');
-  t.is(await codeOf(() => store.transaction(add(127))), 'done');
-  t.is(await codeOf(() => patient.transaction(add(126), { once: 'a' })), 'RAFT_INVALID_OPTION');
-  t.is(await codeOf(() => patient.transaction(add(125), { once: 'a' })), 'done');
-  t.is(await store.transaction((tx) => tx.count()), 128);
-  t.is(await store.get('k0'), 2);
-});
+    t.false(relay.methods.slice(length).includes('Txn'));
+    t.is(await codeOf(() => store.transaction(add(128))), 'RAFT_INVALID_OPTION');
+    t.is(await codeOf(() => store.transaction(add(127))), 'done');
+    t.is(await codeOf(() => patient.transaction(add(126), { once: 'a' })), 'RAFT_INVALID_OPTION');
+    t.is(await codeOf(() => patient.transaction(add(125), { once: 'a' })), 'done');
+    t.is(await store.transaction((tx) => tx.count()), 128);
+    t.is(await store.get('k0'), 2);
+  },
+);

@@ -1,4 +1,7 @@
-/** Tests that need a program are skipped without it. They must know before they are declared. */
+/**
+ * Checks synchronously whether a program is installed, so that the tests that need it can be
+ * declared as skipped.
+ */
 import { spawnSync } from 'node:child_process';
 
 export function isInstalled(program: 'etcd' | 'h2load'): boolean {

@@ -1,4 +1,7 @@
-/** What etcd refuses for good: a write beyond its stated limits, and all writes during an alarm. */
+/**
+ * Tests the writes that a real etcd rejects permanently: those that exceed its limit of 128
+ * operations, and all writes during a corruption alarm. Also tests reads of an empty range.
+ */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all, codeOf } from '../api/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
@@ -15,7 +18,7 @@ async function open(t, options = {}) {
 
 const keysOf = (count) => Array.from({ length: count }, (_, at) => `k${at}`);
 
-/** Each checks and writes all of its keys. */
+/** Writes that check and modify every one of the given keys. */
 const writes = {
   'read and keep': (store, keys, options) =>
     store.transaction(async (tx) => {
@@ -31,7 +34,7 @@ const writes = {
 };
 
 soakWithEtcd(
-  'a write may check and write 128 keys, less one for retry, once and lock',
+  'a write can check and modify 128 keys, minus one each for retry, once and lock',
   async (t) => {
     const [plain, patient] = [await open(t), await open(t, { retry: true })];
     await plain.setMany(
@@ -57,68 +60,77 @@ soakWithEtcd(
   },
 );
 
-soakWithEtcd('keys that change under a write of the full size only make it repeat', async (t) => {
-  const [store, other] = [await open(t), await open(t)];
-  const keys = keysOf(128);
-  await store.setMany(
-    keys.map((key) => [key, 0]),
-    long,
-  );
-  let runs = 0;
+soakWithEtcd(
+  'a transaction on 128 keys is retried successfully if its keys change concurrently',
+  async (t) => {
+    const [store, other] = [await open(t), await open(t)];
+    const keys = keysOf(128);
+    await store.setMany(
+      keys.map((key) => [key, 0]),
+      long,
+    );
+    let runs = 0;
 
-  await store.transaction(async (tx) => {
-    const values = await tx.getMany<number>(keys);
-    if (++runs === 1)
-      await other.setMany(
-        keys.map((key) => [key, 10]),
-        long,
-      );
-    for (const [at, key] of keys.entries()) tx.set(key, values[at] + 1, { keepTtl: true });
-  });
+    await store.transaction(async (tx) => {
+      const values = await tx.getMany<number>(keys);
+      if (++runs === 1)
+        await other.setMany(
+          keys.map((key) => [key, 10]),
+          long,
+        );
+      for (const [at, key] of keys.entries()) tx.set(key, values[at] + 1, { keepTtl: true });
+    });
 
-  t.deepEqual([runs, await store.get('k127')], [2, 11]);
-});
+    t.deepEqual([runs, await store.get('k127')], [2, 11]);
+  },
+);
 
-withEtcd('the error for too many keys says which ones count', async (t) => {
-  const atomic = (await open(t)).atomic();
-  for (const key of keysOf(65)) atomic.check({ key }).increment(`other ${key}`);
+withEtcd(
+  'the error for a write with too many keys explains which keys count toward the limit',
+  async (t) => {
+    const atomic = (await open(t)).atomic();
+    for (const key of keysOf(65)) atomic.check({ key }).increment(`other ${key}`);
 
-  await t.throwsAsync(atomic.commit(), {
-    code: 'RAFT_INVALID_OPTION',
-    message: /Split the write.*incremented/,
-  });
-});
+    await t.throwsAsync(atomic.commit(), {
+      code: 'RAFT_INVALID_OPTION',
+      message: /Split the write.*incremented/,
+    });
+  },
+);
 
-withEtcd('the alarm of a corrupt etcd is an error, also with retry', async (t) => {
-  const members = await etcd();
-  const store = await open(t, { retry: true });
-  const lock = await store.lock('held');
-  const { header } = await ask(members, 'maintenance/status', {});
-  const alarm = (action) =>
-    ask(members, 'maintenance/alarm', { action, memberID: header.member_id, alarm: 'CORRUPT' });
-  await alarm('ACTIVATE');
+withEtcd(
+  'during a CORRUPT alarm, writes fail with RAFT_STORAGE_CORRUPT, even with retry',
+  async (t) => {
+    const members = await etcd();
+    const store = await open(t, { retry: true });
+    const lock = await store.lock('held');
+    const { header } = await ask(members, 'maintenance/status', {});
+    const alarm = (action) =>
+      ask(members, 'maintenance/alarm', { action, memberID: header.member_id, alarm: 'CORRUPT' });
+    await alarm('ACTIVATE');
 
-  const calls = [
-    () => store.set('a', 1),
-    () => store.set('a', 1, { ...long, once: 'key' }),
-    () => store.transaction((tx) => tx.delete('a')),
-    () => store.delete({ prefix: '' }),
-    () => store.lock('other'),
-    () => store.compact(1),
-    () => lock.release(),
-  ];
-  const errors = [];
-  for (const call of calls) errors.push(await t.throwsAsync(call));
-  await alarm('DEACTIVATE');
+    const calls = [
+      () => store.set('a', 1),
+      () => store.set('a', 1, { ...long, once: 'key' }),
+      () => store.transaction((tx) => tx.delete('a')),
+      () => store.delete({ prefix: '' }),
+      () => store.lock('other'),
+      () => store.compact(1),
+      () => lock.release(),
+    ];
+    const errors = [];
+    for (const call of calls) errors.push(await t.throwsAsync(call));
+    await alarm('DEACTIVATE');
 
-  for (const { code, details, message } of errors) {
-    t.deepEqual([code, details.outcome], ['RAFT_STORAGE_CORRUPT', 'rejected']);
-    t.regex(message, /etcdctl alarm disarm/);
-  }
-  t.like(await store.set('a', 1, { ...long, once: 'key' }), { succeeded: true });
-});
+    for (const { code, details, message } of errors) {
+      t.deepEqual([code, details.outcome], ['RAFT_STORAGE_CORRUPT', 'rejected']);
+      t.regex(message, /etcdctl alarm disarm/);
+    }
+    t.like(await store.set('a', 1, { ...long, once: 'key' }), { succeeded: true });
+  },
+);
 
-withEtcd('a range that can have no key has none of a later prefix', async (t) => {
+withEtcd('reading an empty range returns no keys from a neighboring prefix', async (t) => {
   const store = await open(t);
   const neighbour = await open(t, { prefix: `${t.title}0` });
   await neighbour.set('secret', 1);

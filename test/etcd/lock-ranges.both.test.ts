@@ -1,4 +1,7 @@
-/** Ranges, counts, deletes and watches on etcd leave the keys of locks out, and nothing else. */
+/**
+ * Tests that range reads, counts, deletes and watches on a real etcd skip the keys that implement
+ * locks, and no other keys.
+ */
 import type { ExecutionContext } from 'ava';
 import type { Lock } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
@@ -11,7 +14,7 @@ const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };
 let prefixes = 0;
 
-/** Stores that share a new prefix. */
+/** Returns a function that opens stores with the same new prefix. */
 function opener(t: ExecutionContext, options?: EtcdOptions): (url?: string) => Promise<EtcdStore> {
   const shared = { requestTimeoutMs: 60_000, prefix: `${++prefixes}:`, ...options };
   return async (url) => {
@@ -22,7 +25,7 @@ function opener(t: ExecutionContext, options?: EtcdOptions): (url?: string) => P
 }
 
 soakWithEtcd(
-  'reads skip a long wait queue in both directions, with limits and at past revisions',
+  'range reads skip the keys of 80 lock waiters in both directions, with limits and at past revisions',
   async (t) => {
     const store = await opener(t)();
     const keys = ['job/0', 'job/x', 'job/y', 'job/z'];
@@ -70,35 +73,41 @@ withEtcd('keys that merely resemble lock keys are read, watched and deleted', as
   t.is(inShort((await watch.next()).value), keys.map((key) => `-${key}`).join(' '));
 });
 
-withEtcd('a watch has no revision of a lock, even of one that is older than it', async (t) => {
-  const store = await opener(t)();
-  const older = await store.lock('job');
-  const watch = store.watch({});
+withEtcd(
+  'a watch reports no changes to lock keys, even for a lock that was acquired before the watch began',
+  async (t) => {
+    const store = await opener(t)();
+    const older = await store.lock('job');
+    const watch = store.watch({});
 
-  await older.release();
-  await (await store.lock('job')).release();
-  await store.set('end', 1);
+    await older.release();
+    await (await store.lock('job')).release();
+    await store.set('end', 1);
 
-  t.deepEqual((await until(watch, 'end')).map(inShort), ['end=1']);
-});
+    t.deepEqual((await until(watch, 'end')).map(inShort), ['end=1']);
+  },
+);
 
-withEtcd('a watch gives the delete of a key like a lock key after a compaction', async (t) => {
-  const store = await opener(t)();
-  await store.set('at/1700000000000', 1);
-  const [watch, ahead] = [store.watch({}), store.watch({})];
-  await store.set('start', 1);
-  await Promise.all([until(watch, 'start'), until(ahead, 'start')]);
+withEtcd(
+  'after a compaction, a watch still reports the deletion of a key that resembles a lock key',
+  async (t) => {
+    const store = await opener(t)();
+    await store.set('at/1700000000000', 1);
+    const [watch, ahead] = [store.watch({}), store.watch({})];
+    await store.set('start', 1);
+    await Promise.all([until(watch, 'start'), until(ahead, 'start')]);
 
-  const { revision } = await store.delete('at/1700000000000');
-  await ahead.next();
-  await store.compact(revision);
+    const { revision } = await store.delete('at/1700000000000');
+    await ahead.next();
+    await store.compact(revision);
 
-  t.is(inShort((await watch.next()).value), '-at/1700000000000');
-});
+    t.is(inShort((await watch.next()).value), '-at/1700000000000');
+  },
+);
 
 for (const exactlyOnce of [false, true]) {
   soakWithEtcd(
-    `a delete between 200 locks is one revision, exactlyOnce ${exactlyOnce}`,
+    `a range delete removes 200 keys in one revision and keeps the locks between them (exactlyOnce: ${exactlyOnce})`,
     async (t) => {
       const store = await opener(t, { exactlyOnce })();
       const names = Array.from({ length: 200 }, (_, at) => `user/${at}`);
@@ -115,24 +124,27 @@ for (const exactlyOnce of [false, true]) {
   );
 }
 
-soakWithEtcd('a delete spares locks that are taken before each of its attempts', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const open = opener(t);
-  const [store, other] = [await open(relay.url), await open()];
-  const names = Array.from({ length: 20 }, (_, at) => `job/${String.fromCharCode(97 + at)}`);
-  await other.setMany(names.flatMap((name) => [[`${name}/0`, 1] as const, [`${name}/z`, 1]]));
-  const locks: Lock[] = [];
-  relay.handler = async (exchange: Exchange) => {
-    const name = exchange.method === 'Txn' && locks.length < 12 ? names[locks.length] : undefined;
-    if (name) locks.push(await other.lock(name, long));
-    exchange.pass();
-  };
+soakWithEtcd(
+  'a range delete keeps locks that are acquired just before each of its attempts',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const open = opener(t);
+    const [store, other] = [await open(relay.url), await open()];
+    const names = Array.from({ length: 20 }, (_, at) => `job/${String.fromCharCode(97 + at)}`);
+    await other.setMany(names.flatMap((name) => [[`${name}/0`, 1] as const, [`${name}/z`, 1]]));
+    const locks: Lock[] = [];
+    relay.handler = async (exchange: Exchange) => {
+      const name = exchange.method === 'Txn' && locks.length < 12 ? names[locks.length] : undefined;
+      if (name) locks.push(await other.lock(name, long));
+      exchange.pass();
+    };
 
-  t.like(await store.delete({ prefix: 'job/' }), { deleted: 40 });
+    t.like(await store.delete({ prefix: 'job/' }), { deleted: 40 });
 
-  t.is(await other.count(), 0);
-  t.is((await other.locks()).length, 12);
-});
+    t.is(await other.count(), 0);
+    t.is((await other.locks()).length, 12);
+  },
+);
 
 soakWithEtcd(
   'a delete of a range that contains a lock returns its count even if the response is lost',

@@ -1,4 +1,7 @@
-/** The line of a lock on etcd: who is in it, and what waiting costs. */
+/**
+ * Tests locks on a real etcd: which keys count as holders and waiters, how locks are listed and
+ * broken, and how many requests waiting costs.
+ */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import type { Lease } from '../../src/api/store.js';
@@ -21,7 +24,7 @@ import { Relay } from './relay.js';
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };
 
-/** Each test has a prefix of its own. */
+/** Opens a store whose prefix is the test's title. */
 async function open(t: ExecutionContext, options?: EtcdOptions, url?: string): Promise<EtcdStore> {
   const all = { requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options };
   const store = await openEtcdStore(url ?? urlOf(await etcd()), all);
@@ -29,90 +32,105 @@ async function open(t: ExecutionContext, options?: EtcdOptions, url?: string): P
   return store;
 }
 
-soakWithEtcd('data and longer names below the name of a lock do not hold it', async (t) => {
-  const [store, other] = [await open(t), await open(t)];
-  await using lease = await store.lease();
-  await store.setMany(Array.from({ length: 100 }, (_, at) => [`user/${at}`, at]));
-  await store.set(`user/${lease.id}`, 'an address', { leaseId: lease.id });
-  await using _longer = await store.lock('user/ann');
+soakWithEtcd(
+  "data keys and other locks under a lock's name do not count as holders of that lock",
+  async (t) => {
+    const [store, other] = [await open(t), await open(t)];
+    await using lease = await store.lease();
+    await store.setMany(Array.from({ length: 100 }, (_, at) => [`user/${at}`, at]));
+    await store.set(`user/${lease.id}`, 'an address', { leaseId: lease.id });
+    await using _longer = await store.lock('user/ann');
 
-  const first = await store.lock('user');
-  await store.setMany(Array.from({ length: 100 }, (_, at) => [`user/a${at}`, at]));
-  const second = other.lock('user');
+    const first = await store.lock('user');
+    await store.setMany(Array.from({ length: 100 }, (_, at) => [`user/a${at}`, at]));
+    const second = other.lock('user');
 
-  await waitersAre(store, 'user', 1);
-  t.is(await codeOf(() => other.lock('user', { timeoutMs: 300 })), 'RAFT_TIMEOUT');
-  await first.release();
-  t.true((await second).token > first.token);
-});
+    await waitersAre(store, 'user', 1);
+    t.is(await codeOf(() => other.lock('user', { timeoutMs: 300 })), 'RAFT_TIMEOUT');
+    await first.release();
+    t.true((await second).token > first.token);
+  },
+);
 
 for (const separateLocks of [false, true]) {
-  withEtcd(`locks are listed and broken, with separateLocks ${separateLocks}`, async (t) => {
-    const [store, other] = [await open(t, { separateLocks }), await open(t, { separateLocks })];
-    const [b, ab, a] = [await store.lock('b'), await store.lock('a-b'), await store.lock('a')];
-    const next = store.lock('b');
-    await waitersAre(other, 'b', 1);
-    const lost = once(b.signal, 'abort');
+  withEtcd(
+    `locks() lists locks and breakLock() releases them (separateLocks: ${separateLocks})`,
+    async (t) => {
+      const [store, other] = [await open(t, { separateLocks }), await open(t, { separateLocks })];
+      const [b, ab, a] = [await store.lock('b'), await store.lock('a-b'), await store.lock('a')];
+      const next = store.lock('b');
+      await waitersAre(other, 'b', 1);
+      const lost = once(b.signal, 'abort');
 
-    t.deepEqual(await other.locks(), [
-      { name: 'a', token: a.token, waiters: 0 },
-      { name: 'a-b', token: ab.token, waiters: 0 },
-      { name: 'b', token: b.token, waiters: 1 },
-    ]);
-    t.false(await other.breakLock('c'));
-    t.false(await other.breakLock('b', { token: a.token }));
-    t.true(await other.breakLock('b', { token: b.token }));
-    t.true(await store.breakLock('a'));
+      t.deepEqual(await other.locks(), [
+        { name: 'a', token: a.token, waiters: 0 },
+        { name: 'a-b', token: ab.token, waiters: 0 },
+        { name: 'b', token: b.token, waiters: 1 },
+      ]);
+      t.false(await other.breakLock('c'));
+      t.false(await other.breakLock('b', { token: a.token }));
+      t.true(await other.breakLock('b', { token: b.token }));
+      t.true(await store.breakLock('a'));
 
-    t.true(a.signal.aborted);
-    await lost;
-    t.true((await next).token > b.token);
-    t.like(await store.delete({ prefix: '' }), { deleted: 0 });
-    t.is((await store.locks()).length, 2);
-  });
+      t.true(a.signal.aborted);
+      await lost;
+      t.true((await next).token > b.token);
+      t.like(await store.delete({ prefix: '' }), { deleted: 0 });
+      t.is((await store.locks()).length, 2);
+    },
+  );
 }
 
-withEtcd('separateLocks keeps lock keys away from the keys of the store', async (t) => {
-  const [apart, other] = [await open(t, { separateLocks: true }), await open(t)];
+withEtcd(
+  'a lock taken with separateLocks is invisible to keys() and to a store without that option',
+  async (t) => {
+    const [apart, other] = [await open(t, { separateLocks: true }), await open(t)];
 
-  await using _ = await apart.lock('job');
+    await using _ = await apart.lock('job');
 
-  t.deepEqual(await other.locks(), []);
-  t.deepEqual(await all(apart.keys()), []);
-});
+    t.deepEqual(await other.locks(), []);
+    t.deepEqual(await all(apart.keys()), []);
+  },
+);
 
-withEtcd('a waiter whose key was deleted does not get the lock', async (t) => {
-  const members = await etcd();
-  const store = await open(t);
-  const first = await store.lock('l');
-  const before = await leasesOf(members);
-  const second = codeOf(() => store.lock('l'));
-  await waitersAre(store, 'l', 1);
-  const id = (await leasesOf(members)).find((one) => !before.includes(one));
-  const third = store.lock('l');
-  await waitersAre(store, 'l', 2);
+withEtcd(
+  'a waiter whose key was deleted fails with RAFT_LEASE_ENDED instead of acquiring the lock',
+  async (t) => {
+    const members = await etcd();
+    const store = await open(t);
+    const first = await store.lock('l');
+    const before = await leasesOf(members);
+    const second = codeOf(() => store.lock('l'));
+    await waitersAre(store, 'l', 1);
+    const id = (await leasesOf(members)).find((one) => !before.includes(one));
+    const third = store.lock('l');
+    await waitersAre(store, 'l', 2);
 
-  t.like(await store.delete(`l/${id}`), { deleted: 1 });
-  await first.release();
+    t.like(await store.delete(`l/${id}`), { deleted: 1 });
+    await first.release();
 
-  await using _held = await third;
-  t.is(await second, 'RAFT_LEASE_ENDED');
-});
+    await using _held = await third;
+    t.is(await second, 'RAFT_LEASE_ENDED');
+  },
+);
 
-withEtcd('a lock key whose response is lost is put once and keeps its position', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const store = await open(t, {}, relay.url);
-  const { revision } = await store.atomic().commit();
-  void relay.next(/Txn/, async (exchange) => {
-    await exchange.apply();
-    exchange.fail(14, 'upstream reset');
-  });
+withEtcd(
+  'if the response to lock() is lost, the retry keeps its position in the wait queue',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const store = await open(t, {}, relay.url);
+    const { revision } = await store.atomic().commit();
+    void relay.next(/Txn/, async (exchange) => {
+      await exchange.apply();
+      exchange.fail(14, 'upstream reset');
+    });
 
-  await using lock = await store.lock('l');
+    await using lock = await store.lock('l');
 
-  t.deepEqual(await store.locks(), [{ name: 'l', token: revision + 1, waiters: 0 }]);
-  t.is(lock.token, revision + 1);
-});
+    t.deepEqual(await store.locks(), [{ name: 'l', token: revision + 1, waiters: 0 }]);
+    t.is(lock.token, revision + 1);
+  },
+);
 
 soakWithEtcd(
   'each waiter in a long wait queue costs a few requests and reads a few keys',
@@ -181,7 +199,7 @@ withEtcd(
   'a holder whose fenced write is rejected is notified of the lost lock through its signal',
   async (t) => {
     const relay = await Relay.before(t, (await etcd()).addresses);
-    // Its watch would tell it too, but later.
+    // Block the watch, which would otherwise also report the loss, only later.
     relay.handler = (one) => one.method === 'Watch' || one.pass();
     const [holder, other] = [await open(t, {}, relay.url), await open(t)];
     const lock = await holder.lock('l', long);
@@ -192,7 +210,7 @@ withEtcd(
   },
 );
 
-withEtcd('a store that closes waits for a release that its caller has left', async (t) => {
+withEtcd('close() waits for a lock release that the caller did not await', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const [holder, other] = [await open(t, {}, relay.url), await open(t)];
   const lock = await holder.lock('l', long);

@@ -1,4 +1,7 @@
-/** Users and tokens. A proxy plays the versions of etcd that guard `Status`. */
+/**
+ * Tests authentication with a real etcd, including expired tokens. A proxy imitates the etcd
+ * versions that restrict the `Status` request.
+ */
 import type { ExecutionContext } from 'ava';
 import { openStore } from '../../src/index.js';
 import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
@@ -14,7 +17,7 @@ async function asRoot(path: string, question: object): Promise<void> {
   await ask(members, path, question, token);
 }
 
-withEtcd('a store that is open logs in when authentication is enabled', async (t) => {
+withEtcd('an open store logs in automatically when authentication is enabled later', async (t) => {
   const members = await etcd();
   await using store = await openStore(urlOf(members), app);
   const perm = { permType: 'READWRITE', key: base64('app/'), range_end: base64('app0') };
@@ -31,7 +34,7 @@ withEtcd('a store that is open logs in when authentication is enabled', async (t
   t.like(await store.entry('a'), { version: 1 });
 });
 
-/** A proxy that answers `Status` with `guard`. */
+/** Starts a proxy that lets `guard` handle authenticated `Status` requests. */
 async function guarded(t: ExecutionContext, guard: (status: Exchange) => void): Promise<string> {
   const relay = await Relay.before(t, (await etcd()).addresses);
   relay.handler = (one) => {
@@ -45,36 +48,42 @@ async function guarded(t: ExecutionContext, guard: (status: Exchange) => void): 
 for (const [who, guard] of [
   ['users', (one) => one.pass()],
   ['root only', (one) => one.fail(7, 'etcdserver: permission denied')],
-  ['root only, in other words', (one) => one.fail(2, 'auth: permission denied')],
+  ['root only, with another error text', (one) => one.fail(2, 'auth: permission denied')],
   ['nobody', (one) => one.respond({ ':status': 404 })],
 ] satisfies [string, (status: Exchange) => void][]) {
-  withEtcd(`a user is served by an etcd that reports its status to ${who}`, async (t) => {
-    const url = await guarded(t, guard);
+  withEtcd(
+    `a valid user is accepted and others are denied if etcd reports its status to ${who}`,
+    async (t) => {
+      const url = await guarded(t, guard);
 
-    await using store = await openStore(url, { ...app, exactlyOnce: true });
-    await using _ = await store.lock('job');
-    const watch = store.watch('a');
-    await store.set('a', who);
+      await using store = await openStore(url, { ...app, exactlyOnce: true });
+      await using _ = await store.lock('job');
+      const watch = store.watch('a');
+      await store.set('a', who);
 
-    t.like((await watch.next()).value, { changes: [{ value: who }] });
-    for (const options of [{ ...app, password: 'a guess' }, { ...app, prefix: 'other/' }, {}]) {
-      t.like(await t.throwsAsync(openStore(url, options)), {
-        code: 'RAFT_ACCESS_DENIED',
-        details: { outcome: 'rejected' },
-      });
-    }
-  });
+      t.like((await watch.next()).value, { changes: [{ value: who }] });
+      for (const options of [{ ...app, password: 'a guess' }, { ...app, prefix: 'other/' }, {}]) {
+        t.like(await t.throwsAsync(openStore(url, options)), {
+          code: 'RAFT_ACCESS_DENIED',
+          details: { outcome: 'rejected' },
+        });
+      }
+    },
+  );
 }
 
-withEtcd('a member that does not respond to a login delays no other member', async (t) => {
-  const members = await etcd();
-  const relay = await Relay.before(t, members.addresses);
-  relay.handler = (one) => one.method === 'Authenticate' || one.pass();
+withEtcd(
+  'a member that does not respond to a login does not prevent the use of another member',
+  async (t) => {
+    const members = await etcd();
+    const relay = await Relay.before(t, members.addresses);
+    relay.handler = (one) => one.method === 'Authenticate' || one.pass();
 
-  await using store = await openStore(`${relay.url},${members.addresses}`, app);
+    await using store = await openStore(`${relay.url},${members.addresses}`, app);
 
-  t.true((await store.set('a', 1)).succeeded);
-});
+    t.true((await store.set('a', 1)).succeeded);
+  },
+);
 
 withEtcd('calls and watches continue after their token has expired', async (t) => {
   await using store = await openStore(urlOf(await etcd()), app);

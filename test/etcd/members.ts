@@ -1,4 +1,4 @@
-/** A real etcd for the tests of one file. It ends with them. */
+/** Starts a real etcd for the tests of one file, and stops it after them. */
 import test from 'ava';
 import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
@@ -8,13 +8,13 @@ import { soak } from '../support/soak.js';
 import { until } from '../support/until.js';
 import { isInstalled } from './installed.js';
 
-/** Without it, these tests are skipped. */
+/** Whether etcd is installed. Tests that need it are skipped otherwise. */
 export const isEtcdInstalled: boolean = isInstalled('etcd');
 
 /** A test that runs if etcd is installed. */
 export const withEtcd: typeof test.serial.skip = needing(isEtcdInstalled);
 
-/** The same for `soak` of test/support/soak.ts. */
+/** Like `withEtcd`, for the `soak` tests of test/support/soak.ts. */
 export const soakWithEtcd: typeof soak = needing(isEtcdInstalled, soak);
 
 export interface EtcdPlan {
@@ -22,13 +22,13 @@ export interface EtcdPlan {
   readonly flags?: readonly string[];
 }
 
-/** One member that starts at once, never waits for its disk, and grants leases of one second. */
+/** One member that starts quickly, never syncs its disk, and grants one-second leases. */
 export const quickEtcd: Required<EtcdPlan> = {
   size: 1,
   flags: ['--heartbeat-interval=20', '--election-timeout=100', '--unsafe-no-fsync'],
 };
 
-/** The first call starts the members. */
+/** Returns a function that starts the members on its first call. */
 export function etcdOfFile(plan: EtcdPlan = { size: 3 }): () => Promise<EtcdMembers> {
   let starting: Promise<EtcdMembers> | undefined;
   const giveUp = new AbortController();
@@ -51,7 +51,7 @@ export function urlOf({ addresses }: { readonly addresses: readonly string[] }):
   return `etcd://${addresses.join()}`;
 }
 
-/** The parts of an answer of the JSON gateway that tests use. Numbers are texts. */
+/** The fields of a JSON gateway response that tests use. Numbers arrive as strings. */
 interface GatewayAnswer {
   readonly header: { readonly revision: string; readonly member_id: string };
   readonly token: string;
@@ -61,7 +61,7 @@ interface GatewayAnswer {
   readonly leases?: readonly { readonly ID: string }[];
 }
 
-/** Another program asks the first member, through the JSON gateway. Rejects if etcd refuses. */
+/** Sends a request to the first member's JSON gateway, and rejects if etcd returns an error. */
 export async function ask(
   { addresses: [address] }: EtcdMembers,
   path: string,
@@ -93,7 +93,7 @@ export function leaseNamed(id: string): { readonly ID: string } {
   return { ID: BigInt(`0x${id}`).toString() };
 }
 
-/** Resolves when the leases of up to 10 s that exist now have ended. */
+/** Resolves when all existing leases with a TTL of up to 10 s have expired. */
 export async function shortLeasesEnd(members: EtcdMembers): Promise<void> {
   for (const id of await leasesOf(members)) {
     const { grantedTTL = 0 } = await ask(members, 'lease/timetolive', leaseNamed(id));
@@ -101,7 +101,7 @@ export async function shortLeasesEnd(members: EtcdMembers): Promise<void> {
   }
 }
 
-/** Resolves when so many wait for a lock that somebody holds. */
+/** Resolves when a held lock has `count` waiters. */
 export async function waitersAre(store: EtcdStore, name: string, count: number): Promise<void> {
   await until(
     async () => (await store.locks()).find((lock) => lock.name === name)?.waiters === count,

@@ -1,4 +1,7 @@
-/** The plan of a move on etcd. The suite of the store has its promises. */
+/**
+ * Tests how the client carries out `move` on a real etcd. The store suite in test/api/suite/ tests
+ * the guarantees of `move` itself.
+ */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf } from '../api/suite/stage.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
@@ -21,7 +24,7 @@ async function fill(store, count: number): Promise<void> {
 
 const take = (store, limit: number) => store.atomic().move({ prefix: 'a/', limit }, 'b/').commit();
 
-withEtcd('a move takes a key that has come between its read and its commit', async (t) => {
+withEtcd('move() includes a key that was created between its read and its commit', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const [store, other] = [await open(t, {}, relay.url), await open(t)];
   await other.setMany(Object.entries({ 'a/2': 2, 'a/3': 3 }));
@@ -34,7 +37,7 @@ withEtcd('a move takes a key that has come between its read and its commit', asy
   t.like(await take(store, 1), { moved: [{ key: 'b/1' }], hasMore: true });
 });
 
-withEtcd('a move that a proxy sends twice is done once', async (t) => {
+withEtcd('with exactlyOnce, a move that a proxy sends twice is applied once', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const store = await open(t, { exactlyOnce: true }, relay.url);
   await store.setMany(Object.entries({ 'a/1': 1, 'a/2': 2 }));
@@ -45,7 +48,7 @@ withEtcd('a move that a proxy sends twice is done once', async (t) => {
 });
 
 withEtcd(
-  'moves read a long range in windows, and miss no key at the window boundaries',
+  'repeated moves read a long range in windows, and miss no key at the window boundaries',
   async (t) => {
     const store = await open(t);
     await fill(store, 2_200);
@@ -69,35 +72,41 @@ withEtcd(
   },
 );
 
-withEtcd('a move takes as many keys as fit alongside the other writes', async (t) => {
-  const store = await open(t, { exactlyOnce: true });
-  await fill(store, 100);
-  const beside = (count: number) =>
-    Array.from({ length: count }, (_, at) => `c/${at}`)
-      .reduce((write, key) => write.check({ key }).delete(key), store.atomic())
+withEtcd(
+  'move() takes only as many keys as fit in the request alongside its other operations',
+  async (t) => {
+    const store = await open(t, { exactlyOnce: true });
+    await fill(store, 100);
+    const beside = (count: number) =>
+      Array.from({ length: count }, (_, at) => `c/${at}`)
+        .reduce((write, key) => write.check({ key }).delete(key), store.atomic())
+        .move({ prefix: 'a/', limit: 100 }, 'b/')
+        .commit();
+
+    t.is((await beside(0)).moved.length, 62);
+    t.is((await beside(123)).moved.length, 1);
+    t.is(await codeOf(() => beside(124)), 'RAFT_INVALID_OPTION');
+  },
+);
+
+withEtcd(
+  'move() leaves space in the request for keepTtl checks and for large values',
+  async (t) => {
+    const store = await open(t);
+    await fill(store, 200);
+    await store.set('kept/0', 0, { ttlMs: 60_000 });
+    const keys = Array.from({ length: 9 }, (_, at) => `kept/${at}`);
+    await store.setMany(keys.map((key) => [`long/${key}`, 'x'.repeat(20_000)]));
+
+    const kept = await keys
+      .reduce((write, key) => write.set(key, 1, { keepTtl: true }), store.atomic())
       .move({ prefix: 'a/', limit: 100 }, 'b/')
       .commit();
+    const write = store.atomic().set('report', 'x'.repeat(1_500_000));
+    const long = await write.move({ prefix: 'long/', limit: 9 }, 'b/').commit();
 
-  t.is((await beside(0)).moved.length, 62);
-  t.is((await beside(123)).moved.length, 1);
-  t.is(await codeOf(() => beside(124)), 'RAFT_INVALID_OPTION');
-});
-
-withEtcd('a move leaves space for the keepTtl checks and for long values', async (t) => {
-  const store = await open(t);
-  await fill(store, 200);
-  await store.set('kept/0', 0, { ttlMs: 60_000 });
-  const keys = Array.from({ length: 9 }, (_, at) => `kept/${at}`);
-  await store.setMany(keys.map((key) => [`long/${key}`, 'x'.repeat(20_000)]));
-
-  const kept = await keys
-    .reduce((write, key) => write.set(key, 1, { keepTtl: true }), store.atomic())
-    .move({ prefix: 'a/', limit: 100 }, 'b/')
-    .commit();
-  const write = store.atomic().set('report', 'x'.repeat(1_500_000));
-  const long = await write.move({ prefix: 'long/', limit: 9 }, 'b/').commit();
-
-  t.is(kept.moved.length, 58);
-  t.true((await store.ttl('kept/0')) > 0);
-  t.like(long, { succeeded: true, hasMore: true });
-});
+    t.is(kept.moved.length, 58);
+    t.true((await store.ttl('kept/0')) > 0);
+    t.like(long, { succeeded: true, hasMore: true });
+  },
+);

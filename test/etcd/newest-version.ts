@@ -1,12 +1,14 @@
-/** A proxy that makes any etcd answer as version 3.7 does, which few machines have. */
+/**
+ * Provides a proxy that makes any etcd respond like version 3.7, which few machines have installed.
+ */
 import test from 'ava';
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { type Exchange, Relay } from './relay.js';
 
 /**
- * A read with `keys_only` has no leases. 3.7 still has them if it sorts by value, but does not
- * promise that, and so this proxy is stricter.
+ * Removes the leases from responses to `keys_only` reads. etcd 3.7 still includes them when it
+ * sorts by value, but does not guarantee that, so this proxy is stricter.
  */
 export function answerAsNewest(exchange: Exchange): unknown {
   if (exchange.method === 'Status') return exchange.rewrite(withVersion('3.7.1'));
@@ -24,7 +26,7 @@ function withoutLeases(answer: Buffer, request: Buffer): Buffer {
   return encode('RangeResponse', { ...range, kvs: range.kvs.map(({ lease: _, ...kv }) => kv) });
 }
 
-/** One such proxy for the tests of a file. The first call starts it. */
+/** Returns a function that starts one such proxy for a test file on its first call. */
 export function newestOfFile(etcd: () => Promise<EtcdMembers>): () => Promise<Relay> {
   const ends: (() => void)[] = [];
   test.after.always(() => {

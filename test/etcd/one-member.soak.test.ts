@@ -1,6 +1,6 @@
 /**
- * One member of a real etcd is a store, behind a proxy that answers as version 3.7 does.
- * `store.soak.test.ts` runs the suite on three members, without a proxy.
+ * Tests a single real etcd member with the store suite, behind a proxy that responds like etcd 3.7.
+ * `store.soak.test.ts` runs the same suite on three members, without a proxy.
  */
 
 import { systemClock } from '../../src/base/time/clock.js';

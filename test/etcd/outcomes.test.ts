@@ -1,4 +1,8 @@
-/** What a write says when it fails. A proxy before a real etcd loses, delays and forges answers. */
+/**
+ * Tests the outcome that a failed write on etcd reports (`rejected` or `unknown`), and what
+ * `error.settle()` finds out later. A proxy in front of a real etcd drops, delays and forges
+ * responses.
+ */
 
 import type { ExecutionContext } from 'ava';
 import { RaftError } from '../../src/base/errors.js';
@@ -25,7 +29,7 @@ async function stage(t: ExecutionContext, options: EtcdOptions = {}) {
   return { members, relay, store, direct };
 }
 
-/** etcd does the request, and then the proxy gives its own answer. */
+/** Lets etcd apply the request, and then replaces the response. */
 const after = (answer: (exchange: Exchange) => void) => async (exchange: Exchange) => {
   await exchange.apply();
   answer(exchange);
@@ -52,7 +56,7 @@ const forgeries: readonly ((exchange: Exchange) => void)[] = [
 ];
 
 withEtcd(
-  'whatever a proxy says of a write is unknown, and the write is not repeated',
+  "any error that a proxy returns for a write gives the outcome 'unknown', and the write is not retried",
   async (t) => {
     const { relay, store, direct } = await stage(t);
 
@@ -71,19 +75,22 @@ withEtcd(
   },
 );
 
-withEtcd('an idempotent write is done once and settled, whatever a proxy says', async (t) => {
-  const { relay, store, direct } = await stage(t, idempotent);
+withEtcd(
+  'with exactlyOnce, a write is applied once and can be settled, whatever error a proxy returns',
+  async (t) => {
+    const { relay, store, direct } = await stage(t, idempotent);
 
-  for (const [at, forgery] of forgeries.entries()) {
-    void relay.next(write, after(forgery));
-    const { revision } = await store.set(`k${at}`, 1).catch((error: RaftError) => error.settle());
+    for (const [at, forgery] of forgeries.entries()) {
+      void relay.next(write, after(forgery));
+      const { revision } = await store.set(`k${at}`, 1).catch((error: RaftError) => error.settle());
 
-    t.like(await direct.entry(`k${at}`), { version: 1, revision }, `${at}`);
-  }
-});
+      t.like(await direct.entry(`k${at}`), { version: 1, revision }, `${at}`);
+    }
+  },
+);
 
 withEtcd(
-  'an etcd error returned before any effect proves that the write was not applied',
+  "a write has the outcome 'rejected' if etcd returns an error that precedes any change",
   async (t) => {
     const { relay, store } = await stage(t);
 
@@ -99,7 +106,7 @@ withEtcd(
   },
 );
 
-withEtcd('a write to a member that cannot be reached is rejected', async (t) => {
+withEtcd("a write to an unreachable member times out with the outcome 'rejected'", async (t) => {
   const node = await refusingAddress(t);
   await using store = await openStore(`${urlOf(await etcd())},${node}`);
 
@@ -108,73 +115,85 @@ withEtcd('a write to a member that cannot be reached is rejected', async (t) => 
   t.like(error, { code: 'RAFT_TIMEOUT', ...rejected });
 });
 
-withEtcd('a read is repeated after an error of a gateway, and rejected after others', async (t) => {
-  const { relay, store } = await stage(t);
-  await store.set('a', 1);
+withEtcd(
+  'a read is retried after a 502 from a gateway, but fails after a permanent gRPC error',
+  async (t) => {
+    const { relay, store } = await stage(t);
+    await store.set('a', 1);
 
-  void relay.next(/Range/, (one) => one.respond({ ':status': 502 }));
-  t.is(await store.get('a'), 1);
-  void relay.next(/Range/, refuse);
-  t.like(await t.throwsAsync(store.get('a')), rejected);
-});
+    void relay.next(/Range/, (one) => one.respond({ ':status': 502 }));
+    t.is(await store.get('a'), 1);
+    void relay.next(/Range/, refuse);
+    t.like(await t.throwsAsync(store.get('a')), rejected);
+  },
+);
 
-withEtcd('the reason of a signal neither decides an outcome nor frees its key', async (t) => {
-  const { relay, store, direct } = await stage(t, idempotent);
-  const controller = new AbortController();
-  const holding = relay.next(write, (one) => one.hold());
-  const failing = t.throwsAsync<RaftError>(store.set('late', 1, { signal: controller.signal }));
-  const deliver = await holding;
-  const settling = relay.next(/Range/, (one) => one.delay());
+withEtcd(
+  "an aborted write reports its own outcome, not that of the signal's reason, and can be settled",
+  async (t) => {
+    const { relay, store, direct } = await stage(t, idempotent);
+    const controller = new AbortController();
+    const holding = relay.next(write, (one) => one.hold());
+    const failing = t.throwsAsync<RaftError>(store.set('late', 1, { signal: controller.signal }));
+    const deliver = await holding;
+    const settling = relay.next(/Range/, (one) => one.delay());
 
-  controller.abort(
-    new RaftError('RAFT_TIMEOUT', 'of another call', { details: { outcome: 'rejected' } }),
-  );
-  const error = await failing;
-  await deliver();
-  (await settling)();
+    controller.abort(
+      new RaftError('RAFT_TIMEOUT', 'of another call', { details: { outcome: 'rejected' } }),
+    );
+    const error = await failing;
+    await deliver();
+    (await settling)();
 
-  t.like(error, unknown);
-  t.true((await store.cas('next', undefined, 1)).succeeded);
-  const { revision } = (await direct.entry('late')) ?? {};
-  t.deepEqual(await error.settle(), { done: true, revision });
-});
+    t.like(error, unknown);
+    t.true((await store.cas('next', undefined, 1)).succeeded);
+    const { revision } = (await direct.entry('late')) ?? {};
+    t.deepEqual(await error.settle(), { done: true, revision });
+  },
+);
 
-withEtcd('a write that is aborted before it is sent does not settle as another', async (t) => {
-  const { store } = await stage(t, idempotent);
-  const settle = async () => ({ done: true, revision: 7 });
-  const reason = new RaftError('RAFT_TIMEOUT', 'other', {
-    details: { outcome: 'unknown' },
-    settle,
-  });
-  const options = { signal: AbortSignal.abort(reason) };
-  const calls: readonly (() => Promise<unknown>)[] = [
-    () => store.set('a', 1, options),
-    () => store.set('a', 1, { ...options, ttlMs: 5_000 }),
-    () => store.delete('a', options),
-    () => store.increment('a', 1, options),
-    () => store.cas('a', 1, 2, options),
-    () => store.compact(1, options),
-    () => store.lease(options),
-  ];
+withEtcd(
+  "a write that is aborted before it is sent settles as not done, even if the signal's reason settles as done",
+  async (t) => {
+    const { store } = await stage(t, idempotent);
+    const settle = async () => ({ done: true, revision: 7 });
+    const reason = new RaftError('RAFT_TIMEOUT', 'other', {
+      details: { outcome: 'unknown' },
+      settle,
+    });
+    const options = { signal: AbortSignal.abort(reason) };
+    const calls: readonly (() => Promise<unknown>)[] = [
+      () => store.set('a', 1, options),
+      () => store.set('a', 1, { ...options, ttlMs: 5_000 }),
+      () => store.delete('a', options),
+      () => store.increment('a', 1, options),
+      () => store.cas('a', 1, 2, options),
+      () => store.compact(1, options),
+      () => store.lease(options),
+    ];
 
-  for (const call of calls) {
-    const error = await t.throwsAsync<RaftError>(call());
-    t.deepEqual(await error.settle(), notDone, `${call}`);
-  }
-});
+    for (const call of calls) {
+      const error = await t.throwsAsync<RaftError>(call());
+      t.deepEqual(await error.settle(), notDone, `${call}`);
+    }
+  },
+);
 
-withEtcd('a write that was settled as not done never lands, and stays settled', async (t) => {
-  const { relay, store, direct } = await stage(t, idempotent);
-  const holding = relay.next(write, (one) => one.hold().finally(() => refuse(one)));
-  const error = await t.throwsAsync<RaftError>(store.set('late', 1));
+withEtcd(
+  'once settle() reports a write as not done, a delayed copy of the request has no effect',
+  async (t) => {
+    const { relay, store, direct } = await stage(t, idempotent);
+    const holding = relay.next(write, (one) => one.hold().finally(() => refuse(one)));
+    const error = await t.throwsAsync<RaftError>(store.set('late', 1));
 
-  t.deepEqual(await Promise.all([error.settle(), error.settle()]), [notDone, notDone]);
-  await Promise.all([store.set('a', 1), store.set('b', 1)]);
-  await (await holding)();
+    t.deepEqual(await Promise.all([error.settle(), error.settle()]), [notDone, notDone]);
+    await Promise.all([store.set('a', 1), store.set('b', 1)]);
+    await (await holding)();
 
-  t.deepEqual(await direct.getMany(['late', 'a', 'b']), [undefined, 1, 1]);
-  t.deepEqual(await error.settle(), notDone);
-});
+    t.deepEqual(await direct.getMany(['late', 'a', 'b']), [undefined, 1, 1]);
+    t.deepEqual(await error.settle(), notDone);
+  },
+);
 
 withEtcd(
   'a condition that fails on a retry also keeps the first attempt from being applied',
@@ -190,18 +209,21 @@ withEtcd(
   },
 );
 
-withEtcd('an idempotent write that a proxy sends twice is done once, and says so', async (t) => {
-  const { relay, store, direct } = await stage(t, idempotent);
-  void relay.next(write, (one) => one.passTwice());
+withEtcd(
+  'with exactlyOnce, a cas() that a proxy sends twice is applied once and reports success',
+  async (t) => {
+    const { relay, store, direct } = await stage(t, idempotent);
+    void relay.next(write, (one) => one.passTwice());
 
-  const { succeeded, revision } = await store.cas('a', undefined, 1);
+    const { succeeded, revision } = await store.cas('a', undefined, 1);
 
-  t.true(succeeded);
-  t.like(await direct.entry('a'), { version: 1, revision });
-});
+    t.true(succeeded);
+    t.like(await direct.entry('a'), { version: 1, revision });
+  },
+);
 
 withEtcd(
-  'a delete that was done is not called rejected if its keys cannot be counted',
+  "an applied delete has the outcome 'unknown', not 'rejected', if counting its keys fails",
   async (t) => {
     const { relay, store } = await stage(t, idempotent);
     const { revision } = await store.set('a', 1);
@@ -215,7 +237,7 @@ withEtcd(
   },
 );
 
-withEtcd('a settle that fails says unknown, and can be repeated', async (t) => {
+withEtcd("a failed settle() reports the outcome 'unknown' and can be called again", async (t) => {
   const { relay, store } = await stage(t, idempotent);
   void relay.next(write, after(refuse));
   const error = await t.throwsAsync<RaftError>(store.set('a', 1));
@@ -240,81 +262,93 @@ withEtcd(
   },
 );
 
-withEtcd('after idempotency keys end, writes go on and settle does not guess', async (t) => {
-  const { members, relay, store } = await stage(t, idempotent);
-  await Promise.all([store.set('a', 1), store.set('b', 1)]);
-  void relay.next(write, after(refuse));
-  // The store settles a failed write by itself, unless that fails too.
-  void relay.next(/Range/, refuse);
-  const error = await t.throwsAsync<RaftError>(store.set('b', 2));
-  await t.throwsAsync(error.settle());
+withEtcd(
+  'after the lease of the idempotency keys is revoked, writes work and settle() fails with RAFT_SESSION_EXPIRED',
+  async (t) => {
+    const { members, relay, store } = await stage(t, idempotent);
+    await Promise.all([store.set('a', 1), store.set('b', 1)]);
+    void relay.next(write, after(refuse));
+    // The store settles a failed write automatically, so make that attempt fail too.
+    void relay.next(/Range/, refuse);
+    const error = await t.throwsAsync<RaftError>(store.set('b', 2));
+    await t.throwsAsync(error.settle());
 
-  const { leases = [] } = await ask(members, 'lease/leases', {});
-  for (const lease of leases) await ask(members, 'lease/revoke', lease);
+    const { leases = [] } = await ask(members, 'lease/leases', {});
+    for (const lease of leases) await ask(members, 'lease/revoke', lease);
 
-  t.true((await store.cas('a', 1, 2)).succeeded);
-  t.like(await t.throwsAsync(error.settle()), { code: 'RAFT_SESSION_EXPIRED', ...unknown });
-});
+    t.true((await store.cas('a', 1, 2)).succeeded);
+    t.like(await t.throwsAsync(error.settle()), { code: 'RAFT_SESSION_EXPIRED', ...unknown });
+  },
+);
 
-withEtcd('closing a lease and compacting are writes, too', async (t) => {
-  const { relay, store } = await stage(t);
-  const lease = await store.lease();
-  const { revision } = await store.set('a', 1, { leaseId: lease.id });
+withEtcd(
+  "lease.close() and compact() report the outcome 'unknown' like other writes",
+  async (t) => {
+    const { relay, store } = await stage(t);
+    const lease = await store.lease();
+    const { revision } = await store.set('a', 1, { leaseId: lease.id });
 
-  void relay.next(/Compact/, after(drop));
-  await t.notThrowsAsync(store.compact(revision));
-  void relay.next(/LeaseRevoke/, after(refuse));
-  t.like(await t.throwsAsync(lease.close()), unknown);
-  void relay.next(/Compact/, after(refuse));
-  t.like(await t.throwsAsync(store.compact(revision + 1)), unknown);
-});
+    void relay.next(/Compact/, after(drop));
+    await t.notThrowsAsync(store.compact(revision));
+    void relay.next(/LeaseRevoke/, after(refuse));
+    t.like(await t.throwsAsync(lease.close()), unknown);
+    void relay.next(/Compact/, after(refuse));
+    t.like(await t.throwsAsync(store.compact(revision + 1)), unknown);
+  },
+);
 
-withEtcd('first writes ask for one lease, and the signal of one aborts no other', async (t) => {
-  const { relay, store } = await stage(t, idempotent);
+withEtcd(
+  'concurrent first writes request a single lease, and aborting one of them does not abort the others',
+  async (t) => {
+    const { relay, store } = await stage(t, idempotent);
 
-  await Promise.all(['a', 'b', 'c'].map((key) => store.set(key, 1)));
+    await Promise.all(['a', 'b', 'c'].map((key) => store.set(key, 1)));
 
-  t.is(relay.methods.filter((method) => method === 'LeaseGrant').length, 1);
-  const other = await stage(t, idempotent);
-  const writes = [
-    other.store.set('a', 1, { signal: AbortSignal.abort() }),
-    other.store.set('b', 1),
-  ];
-  t.like(await Promise.allSettled(writes), [{ status: 'rejected' }, { status: 'fulfilled' }]);
-});
+    t.is(relay.methods.filter((method) => method === 'LeaseGrant').length, 1);
+    const other = await stage(t, idempotent);
+    const writes = [
+      other.store.set('a', 1, { signal: AbortSignal.abort() }),
+      other.store.set('b', 1),
+    ];
+    t.like(await Promise.allSettled(writes), [{ status: 'rejected' }, { status: 'fulfilled' }]);
+  },
+);
 
 const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
 
-withEtcd('an etcd that runs full leaves outcomes unknown, and settle finds them out', async (t) => {
-  await using store = await openStore(urlOf(await small()), {
-    ...idempotent,
-    requestTimeoutMs: 60_000,
-  });
-  const fill = async (name: number): Promise<readonly [string, RaftError]> => {
-    for (let at = 0; ; at += 1) {
-      const key = `${name}/${at}`;
-      const error = await store.set(key, 'x'.repeat(8_000)).then(
-        () => undefined,
-        (one) => one,
-      );
-      if (error) return [key, error];
+withEtcd(
+  "when etcd runs out of space, writes fail with the outcome 'unknown' and settle() never reports a wrong result",
+  async (t) => {
+    await using store = await openStore(urlOf(await small()), {
+      ...idempotent,
+      requestTimeoutMs: 60_000,
+    });
+    const fill = async (name: number): Promise<readonly [string, RaftError]> => {
+      for (let at = 0; ; at += 1) {
+        const key = `${name}/${at}`;
+        const error = await store.set(key, 'x'.repeat(8_000)).then(
+          () => undefined,
+          (one) => one,
+        );
+        if (error) return [key, error];
+      }
+    };
+
+    const failures = await Promise.all(Array.from({ length: 32 }, (_, name) => fill(name)));
+
+    for (const [key, error] of failures) {
+      t.like(error, { code: 'RAFT_OVERLOADED', ...unknown });
+      const settled = await error.settle().catch((refusal) => refusal);
+      const revision = (await store.entry(key))?.revision;
+      // An attempt that timed out may still be applied. Preventing that would take another write.
+      if (settled instanceof Error) t.like(settled, { code: 'RAFT_OVERLOADED', ...unknown });
+      else t.deepEqual(settled, { done: revision !== undefined, revision });
     }
-  };
-
-  const failures = await Promise.all(Array.from({ length: 32 }, (_, name) => fill(name)));
-
-  for (const [key, error] of failures) {
-    t.like(error, { code: 'RAFT_OVERLOADED', ...unknown });
-    const settled = await error.settle().catch((refusal) => refusal);
-    const revision = (await store.entry(key))?.revision;
-    // An attempt that got no answer in time may still land. Only a write could shut it out.
-    if (settled instanceof Error) t.like(settled, { code: 'RAFT_OVERLOADED', ...unknown });
-    else t.deepEqual(settled, { done: revision !== undefined, revision });
-  }
-  const [, last] = await fill(32);
-  t.deepEqual(await last.settle(), { done: false, revision: undefined });
-  t.true((await store.delete({ prefix: '' })).deleted > 0);
-});
+    const [, last] = await fill(32);
+    t.deepEqual(await last.settle(), { done: false, revision: undefined });
+    t.true((await store.delete({ prefix: '' })).deleted > 0);
+  },
+);
 
 withEtcd('a range delete that is aborted before its write reports its own outcome', async (t) => {
   const { relay, store, direct } = await stage(t);

@@ -1,4 +1,4 @@
-/** Runs the etcd engine's plans on the fake cluster of the client's tests. */
+/** Runs the etcd engine's write plans on the fake cluster that the client tests use. */
 import { etcdLimits } from '../../src/etcd/limits.js';
 import { WritePlanner } from '../../src/etcd/plans/planner.js';
 

@@ -1,6 +1,7 @@
 /**
- * A real etcd is a store for a user whose role covers only the prefix, beside another application.
- * A proxy notes each request that leaves the prefix or is denied, so the store cannot hide one.
+ * Tests the store on a real etcd as a user whose role covers only the store's prefix, while another
+ * application has keys around it. A proxy records every request that leaves the prefix or is
+ * denied, even if the store ignores the error.
  */
 import test from 'ava';
 import { systemClock } from '../../src/base/time/clock.js';
@@ -35,7 +36,7 @@ function audit(exchange: Exchange): void {
   if (name !== 'Renewals') {
     exchange.listen((message) => spansOutside(prefix, decode(name, message)).map(note));
   }
-  // Some versions tell their status only to root.
+  // Some etcd versions report their status only to root.
   if (exchange.method !== 'Status') exchange.refused = (text) => /denied/.test(text) && note(text);
   exchange.pass();
 }
@@ -93,32 +94,38 @@ testStore('user of a prefix', {
   register: audited,
 });
 
-audited('the empty leases of long TTLs that keep changing are revoked', async (t) => {
-  await using store = await open();
-  const leases: string[] = [];
-  for (let at = 1; at <= 40; at += 1) {
-    await store.set('hot', at, { ttlMs: at * dayMs });
-    leases.push((await store.entry('hot')).leaseId);
-  }
+audited(
+  'a user restricted to a prefix revokes the empty leases that changing TTLs leave behind',
+  async (t) => {
+    await using store = await open();
+    const leases: string[] = [];
+    for (let at = 1; at <= 40; at += 1) {
+      await store.set('hot', at, { ttlMs: at * dayMs });
+      leases.push((await store.entry('hot')).leaseId);
+    }
 
-  for (const id of leases.slice(0, -1)) {
-    await until(async () => offences.length > 0 || (await store.timeLeftOf(id)) === 0);
-  }
+    for (const id of leases.slice(0, -1)) {
+      await until(async () => offences.length > 0 || (await store.timeLeftOf(id)) === 0);
+    }
 
-  t.is(await store.get('hot'), 40);
-});
+    t.is(await store.get('hot'), 40);
+  },
+);
 
-audited('retry, separate locks and the check of health stay within the prefix', async (t) => {
-  await using store = await open({ retry: true, separateLocks: true });
-  await using lock = await store.lock('job');
+audited(
+  'retry, separateLocks and the health check access only keys within the prefix',
+  async (t) => {
+    await using store = await open({ retry: true, separateLocks: true });
+    await using lock = await store.lock('job');
 
-  await store.set('a', 1, { lock });
+    await store.set('a', 1, { lock });
 
-  t.like(await store.locks(), [{ name: 'job' }]);
-  t.like(await healthOfEtcd(await url(), app, { timeoutMs: 60_000 }), [{ problem: undefined }]);
-});
+    t.like(await store.locks(), [{ name: 'job' }]);
+    t.like(await healthOfEtcd(await url(), app, { timeoutMs: 60_000 }), [{ problem: undefined }]);
+  },
+);
 
-audited('the other application still has its keys', async (t) => {
+audited("the other application's keys are unchanged after all of these tests", async (t) => {
   await url();
   const root = { ...app, username: 'root', prefix: '' };
   await using other = await openEtcdStore(urlOf(await etcd()), root);

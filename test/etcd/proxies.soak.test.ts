@@ -1,4 +1,7 @@
-/** A store behind proxies and load balancers, and beside members that cannot serve. */
+/**
+ * Tests a store that reaches etcd through proxies and load balancers, or whose URL includes members
+ * that cannot serve requests.
+ */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,21 +36,25 @@ async function grpcProxy(t: ExecutionContext): Promise<string> {
   return `etcd://${address}`;
 }
 
-withEtcd('behind etcd grpc-proxy a lock outlives its time, and a watch goes on', async (t) => {
-  await using store = await openEtcdStore(await grpcProxy(t), patient);
-  // The proxy answers a renewal only after its own next one: a third of the time and 500 ms later.
-  await using lock = await store.lock('job', { ttlMs: 12_000 });
-  const watch = store.watch('alarm');
+withEtcd(
+  'behind etcd grpc-proxy, a lock is renewed beyond its TTL and a watch keeps delivering changes',
+  async (t) => {
+    await using store = await openEtcdStore(await grpcProxy(t), patient);
+    // The proxy responds to a renewal only after its own next one, a third of the TTL plus 500 ms
+    // later.
+    await using lock = await store.lock('job', { ttlMs: 12_000 });
+    const watch = store.watch('alarm');
 
-  await store.set('alarm', 1, { ttlMs: 13_000 });
-  await until(watch, 'alarm');
-  await until(watch, 'alarm');
+    await store.set('alarm', 1, { ttlMs: 13_000 });
+    await until(watch, 'alarm');
+    await until(watch, 'alarm');
 
-  t.false(lock.signal.aborted);
-  t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
-});
+    t.false(lock.signal.aborted);
+    t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
+  },
+);
 
-/** A member that names a leader and refuses all else, as a learner does. */
+/** Imitates a learner, which reports a leader and rejects all other requests. */
 async function learner(t: ExecutionContext, hidesStatus: boolean): Promise<Relay> {
   const relay = await Relay.before(t, (await etcd()).addresses);
   relay.handler = (one) => {
@@ -64,7 +71,7 @@ for (const hidesStatus of [false, true]) {
   const which = hidesStatus ? 'a learner that hides its status' : 'a learner';
 
   withEtcd(
-    `${which} gets no write, and is named in the error if there is no other member`,
+    `${which} receives no writes, and is named in the error if it is the only member`,
     async (t) => {
       const first = await learner(t, hidesStatus);
       const second = await Relay.before(t, (await etcd()).addresses);
@@ -82,51 +89,60 @@ for (const hidesStatus of [false, true]) {
   );
 }
 
-withEtcd('a load balancer that leads to a learner or a silent member is asked again', async (t) => {
-  const targets = [(await learner(t, false)).address, await listen(t, createServer())];
-  const [good = ''] = (await etcd()).addresses;
-  const balancer = await Balancer.before(t, () => targets.shift() ?? good);
+withEtcd(
+  'the store reconnects if a load balancer routes it to a learner or to an unresponsive member',
+  async (t) => {
+    const targets = [(await learner(t, false)).address, await listen(t, createServer())];
+    const [good = ''] = (await etcd()).addresses;
+    const balancer = await Balancer.before(t, () => targets.shift() ?? good);
 
-  await using store = await openStore(balancer.url, patient);
+    await using store = await openStore(balancer.url, patient);
 
-  t.true((await store.set('a', 1)).succeeded);
-});
-
-withEtcd('a watch and a waiter leave a stream that hangs while other requests pass', async (t) => {
-  const members = await etcd();
-  const relay = await Relay.before(t, members.addresses);
-  await using store = await openStore(relay.url, patient);
-  await using other = await openStore(urlOf(members), patient);
-  const held = await other.lock('door');
-  const streams: { readonly hang: () => void }[] = [];
-  relay.handler = (one) => (one.method === 'Watch' ? streams.push(one.pass()) : one.pass());
-  const waiting = store.lock('door');
-  await relay.next(/Watch/, relay.handler);
-  const watch = store.watch('flag');
-  await other.set('flag', 1);
-  await watch.next();
-
-  for (const stream of streams) stream.hang();
-  await other.set('flag', 2);
-  await held.release();
-
-  t.like((await watch.next()).value, { changes: [{ value: 2 }] });
-  t.true((await waiting).token > held.token);
-});
-
-withEtcd('calls and watches go on with more watches than a proxy allows streams', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  await using store = await openStore(relay.url, patient);
-  const watches = Array.from({ length: 200 }, () => store.watch('many'));
-
-  const { revision } = await store.set('many', 1);
-
-  for (const watch of watches) t.like((await watch.next()).value, { revision });
-  t.is(await store.get('many'), 1);
-});
+    t.true((await store.set('a', 1)).succeeded);
+  },
+);
 
 withEtcd(
-  'an HTTP proxy in the environment is used only on request, and errors name it',
+  'a watch and a pending lock() replace a stream that hangs while other requests succeed',
+  async (t) => {
+    const members = await etcd();
+    const relay = await Relay.before(t, members.addresses);
+    await using store = await openStore(relay.url, patient);
+    await using other = await openStore(urlOf(members), patient);
+    const held = await other.lock('door');
+    const streams: { readonly hang: () => void }[] = [];
+    relay.handler = (one) => (one.method === 'Watch' ? streams.push(one.pass()) : one.pass());
+    const waiting = store.lock('door');
+    await relay.next(/Watch/, relay.handler);
+    const watch = store.watch('flag');
+    await other.set('flag', 1);
+    await watch.next();
+
+    for (const stream of streams) stream.hang();
+    await other.set('flag', 2);
+    await held.release();
+
+    t.like((await watch.next()).value, { changes: [{ value: 2 }] });
+    t.true((await waiting).token > held.token);
+  },
+);
+
+withEtcd(
+  "calls and watches work when there are more watches than the proxy's stream limit",
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    await using store = await openStore(relay.url, patient);
+    const watches = Array.from({ length: 200 }, () => store.watch('many'));
+
+    const { revision } = await store.set('many', 1);
+
+    for (const watch of watches) t.like((await watch.next()).value, { revision });
+    t.is(await store.get('many'), 1);
+  },
+);
+
+withEtcd(
+  'http_proxy is used only with httpProxy: true, and errors mention it without showing its password',
   async (t) => {
     const url = urlOf(await etcd());
     let tunnels = 0;

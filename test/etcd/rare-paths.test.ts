@@ -1,50 +1,59 @@
-/** What a store does only at an internal bound, or in a rare order of messages. */
+/**
+ * Tests behavior on the simulated etcd that occurs only at an internal limit or with a rare
+ * ordering of messages.
+ */
 import test from 'ava';
 import { all, codeOf } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 
-test.serial('pages grow again after a range whose values have each filled one', async (t) => {
-  const etcd = new DrivenEtcd();
-  const store = etcd.client({}, { pageBytesMax: 100_000 }).store();
-  const entriesOf = (prefix: string, count: number, value: string): [string, string][] =>
-    Array.from({ length: count }, (_, at) => [`${prefix}${at}`, value]);
-  await etcd.until(store.setMany(entriesOf('large/', 2, 'x'.repeat(100_000))));
-  await etcd.until(store.setMany(entriesOf('small/', 100, 'x')));
-  await etcd.until(all(store.entries({ prefix: 'large/' })));
-  let requests = 0;
-  etcd.before = () => {
-    requests += 1;
-  };
+test.serial(
+  'the page size grows again after a scan in which every value filled a page',
+  async (t) => {
+    const etcd = new DrivenEtcd();
+    const store = etcd.client({}, { pageBytesMax: 100_000 }).store();
+    const entriesOf = (prefix: string, count: number, value: string): [string, string][] =>
+      Array.from({ length: count }, (_, at) => [`${prefix}${at}`, value]);
+    await etcd.until(store.setMany(entriesOf('large/', 2, 'x'.repeat(100_000))));
+    await etcd.until(store.setMany(entriesOf('small/', 100, 'x')));
+    await etcd.until(all(store.entries({ prefix: 'large/' })));
+    let requests = 0;
+    etcd.before = () => {
+      requests += 1;
+    };
 
-  const entries = await etcd.until(all(store.entries({ prefix: 'small/' })));
+    const entries = await etcd.until(all(store.entries({ prefix: 'small/' })));
 
-  t.deepEqual([entries.length, requests], [100, 2]);
-});
+    t.deepEqual([entries.length, requests], [100, 2]);
+  },
+);
 
 for (const [name, write] of Object.entries({
   'set with once': (store) => store.set('a', 1, { ifAbsent: true, once: 'k' }),
   'cas with a long value': (store) => store.cas('a', 'x'.repeat(20_000), 1),
 })) {
-  test.serial(`a watch since a failed ${name} misses no change of its entry`, async (t) => {
-    const etcd = new DrivenEtcd();
-    const store = await etcd.until(etcd.client().open());
-    await etcd.until(store.set('a', 0));
-    const versions = new Map([[etcd.keys.revision, 1]]);
-    // Another program writes the key before each request.
-    etcd.before = () => {
-      etcd.write({ put: { key: Buffer.from('a'), ignoreValue: true } });
-      versions.set(etcd.keys.revision, versions.size + 1);
-    };
+  test.serial(
+    `a failed ${name} returns an entry that matches its revision, so a watch from there misses nothing`,
+    async (t) => {
+      const etcd = new DrivenEtcd();
+      const store = await etcd.until(etcd.client().open());
+      await etcd.until(store.set('a', 0));
+      const versions = new Map([[etcd.keys.revision, 1]]);
+      // Another program writes the key before each request.
+      etcd.before = () => {
+        etcd.write({ put: { key: Buffer.from('a'), ignoreValue: true } });
+        versions.set(etcd.keys.revision, versions.size + 1);
+      };
 
-    const result = await etcd.until(write(store));
+      const result = await etcd.until(write(store));
 
-    const [, version] = [...versions].findLast(([revision]) => revision <= result.revision);
-    t.like(result, { succeeded: false, entry: { version } });
-    if (name.endsWith('once')) t.deepEqual(await etcd.until(write(store)), result);
-  });
+      const [, version] = [...versions].findLast(([revision]) => revision <= result.revision);
+      t.like(result, { succeeded: false, entry: { version } });
+      if (name.endsWith('once')) t.deepEqual(await etcd.until(write(store)), result);
+    },
+  );
 }
 
-test.serial('a release that has failed can be repeated, and then frees the lock', async (t) => {
+test.serial('a lock release that timed out can be retried, and then frees the lock', async (t) => {
   const etcd = new DrivenEtcd();
   const client = etcd.client();
   const store = client.store();
@@ -58,29 +67,32 @@ test.serial('a release that has failed can be repeated, and then frees the lock'
   t.deepEqual(await etcd.until(store.locks()), []);
 });
 
-test.serial('a write is not rejected while its once may have recorded a failure', async (t) => {
-  const etcd = new DrivenEtcd();
-  const client = etcd.client();
-  const store = await etcd.until(client.open({ exactlyOnce: true }));
-  const expire = () => store.expire('a', 60_000, { once: 'k' });
-  // The first transaction finds that the key is missing. The second one records that.
-  let replies = 0;
-  client.hazards.add((way, method) => {
-    if (way === 'reply' && method === 'txn') replies += 1;
-    return replies > 1 ? Infinity : 0;
-  });
+test.serial(
+  "a write has the outcome 'unknown' if its idempotency key may have recorded a failed condition",
+  async (t) => {
+    const etcd = new DrivenEtcd();
+    const client = etcd.client();
+    const store = await etcd.until(client.open({ exactlyOnce: true }));
+    const expire = () => store.expire('a', 60_000, { once: 'k' });
+    // The first transaction finds that the key is missing. The second one records that.
+    let replies = 0;
+    client.hazards.add((way, method) => {
+      if (way === 'reply' && method === 'txn') replies += 1;
+      return replies > 1 ? Infinity : 0;
+    });
 
-  const error = await t.throwsAsync(etcd.until(expire()));
-  client.hazards.clear();
+    const error = await t.throwsAsync(etcd.until(expire()));
+    client.hazards.clear();
 
-  t.like(error, { details: { outcome: 'unknown', once: 'k' } });
-  t.deepEqual(await etcd.until(error.settle()), { done: false, revision: undefined });
-  await etcd.until(store.set('a', 1));
-  t.false(await etcd.until(expire()));
-});
+    t.like(error, { details: { outcome: 'unknown', once: 'k' } });
+    t.deepEqual(await etcd.until(error.settle()), { done: false, revision: undefined });
+    await etcd.until(store.set('a', 1));
+    t.false(await etcd.until(expire()));
+  },
+);
 
 test.serial(
-  'a count in reverse has all keys, also of a range that is read in pieces',
+  'count() with reverse includes all keys of a range that is read in several pieces',
   async (t) => {
     const etcd = new DrivenEtcd();
     const store = etcd.client({}, { pageKeys: 1 }).store({ separateLocks: true });
@@ -92,24 +104,27 @@ test.serial(
   },
 );
 
-test.serial('a watch that took long to open still notices quickly that it hangs', async (t) => {
-  const etcd = new DrivenEtcd();
-  const client = etcd.client();
-  const store = await etcd.until(client.open());
-  const endMs = etcd.clock.nowMs() + 30_000;
-  let replies = 0;
-  // After the outage, the first reply confirms the watch, and the second one is lost.
-  client.hazards.add((way, method) => {
-    if (way !== 'reply' || method !== 'watch') return 0;
-    return etcd.clock.nowMs() < endMs || ++replies === 2 ? Infinity : 0;
-  });
-  await using watch = store.watch('a', { since: etcd.keys.revision });
-  const changed = watch.next();
-  await etcd.pass(40_000);
+test.serial(
+  'a watch that took 30 seconds to open still detects a hung stream quickly',
+  async (t) => {
+    const etcd = new DrivenEtcd();
+    const client = etcd.client();
+    const store = await etcd.until(client.open());
+    const endMs = etcd.clock.nowMs() + 30_000;
+    let replies = 0;
+    // After the outage, the first reply confirms the watch, and the second one is lost.
+    client.hazards.add((way, method) => {
+      if (way !== 'reply' || method !== 'watch') return 0;
+      return etcd.clock.nowMs() < endMs || ++replies === 2 ? Infinity : 0;
+    });
+    await using watch = store.watch('a', { since: etcd.keys.revision });
+    const changed = watch.next();
+    await etcd.pass(40_000);
 
-  await etcd.until(store.set('a', 1));
-  await etcd.until(changed);
+    await etcd.until(store.set('a', 1));
+    await etcd.until(changed);
 
-  t.true(replies > 2 && etcd.clock.nowMs() < endMs + 15_000);
-  await etcd.until(store.close());
-});
+    t.true(replies > 2 && etcd.clock.nowMs() < endMs + 15_000);
+    await etcd.until(store.close());
+  },
+);

@@ -1,4 +1,4 @@
-/** What stands between a store and etcd: a proxy for gRPC, and a load balancer for TCP. */
+/** Provides a gRPC proxy and a TCP load balancer that tests place between a store and etcd. */
 import { once } from 'node:events';
 import {
   type ClientHttp2Session,
@@ -10,13 +10,13 @@ import {
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import type { ExecutionContext } from 'ava';
 
-/** A test, or what stands in for the tests of a file. */
+/** A test, or an object that runs teardown functions after all tests of a file. */
 type Owner = { teardown(end: () => void): void } | ExecutionContext;
 
 const ignore = (): void => {};
 const grpcHeaders = { ':status': 200, 'content-type': 'application/grpc' };
 
-/** The address of a server that ends with the test. */
+/** Listens on a free port until the test finishes, and returns the address. */
 export async function listen(t: Owner, server: Server): Promise<string> {
   const sockets = new Set<Socket>();
   // A client that gives up may reset its connection.
@@ -31,12 +31,12 @@ export async function listen(t: Owner, server: Server): Promise<string> {
 
 /** One request at the proxy. */
 export class Exchange {
-  /** Such as `Put` or `Status`. */
+  /** The gRPC method, such as `Put` or `Status`. */
   readonly method: string;
   readonly headers: IncomingHttpHeaders;
-  /** Of the answers that were passed on. */
+  /** The total size of the responses that were forwarded. */
   answerBytes = 0;
-  /** Gets the text of each error that `pass` passes on. */
+  /** Called with the text of each error that `pass` forwards. */
   refused: (text: string) => void = ignore;
   readonly #stream: ServerHttp2Stream;
   readonly #etcd: ClientHttp2Session;
@@ -48,7 +48,9 @@ export class Exchange {
     this.#etcd = etcd;
   }
 
-  /** Passes the request and its answer on. The result stops the answers, as a hung member does. */
+  /**
+   * Forwards the request and its responses. The returned object can stall them, like a hung member.
+   */
   pass(request?: Buffer): { readonly hang: () => void } {
     const stream = this.#stream;
     const upstream = this.#etcd.request(this.headers).on('error', ignore);
@@ -75,7 +77,9 @@ export class Exchange {
     return { hang: () => upstream.unpipe(stream) };
   }
 
-  /** Shows each message of the request, also of a stream. Call `pass` in the same turn. */
+  /**
+   * Reports each message of the request or stream. Call `pass` in the same event-loop iteration.
+   */
   listen(receive: (message: Buffer) => void): void {
     let rest = Buffer.alloc(0);
     this.#stream.on('data', (part: Buffer) => {
@@ -88,26 +92,26 @@ export class Exchange {
     });
   }
 
-  /** Takes the request. The result gives it to etcd, whose answer is dropped. */
+  /** Holds the request. The returned function sends it to etcd and drops the response. */
   async hold(): Promise<() => Promise<void>> {
     const request = await this.#read();
     return () => this.#deliver(request);
   }
 
-  /** Repeats the request, and passes the second answer on. */
+  /** Sends the request twice, and forwards the second response. */
   async passTwice(): Promise<void> {
     const request = await this.#read();
     await this.#deliver(request);
     this.pass(request);
   }
 
-  /** Takes the request. The result passes it on, and its answer too. */
+  /** Holds the request. The returned function forwards it and its response. */
   async delay(): Promise<() => void> {
     const request = await this.#read();
     return () => void this.pass(request);
   }
 
-  /** Changes the answer to a call with one message each way. `change` gets both messages. */
+  /** Rewrites the response of a unary call. `change` receives both the response and the request. */
   async rewrite(change: (answer: Buffer, request: Buffer) => Buffer): Promise<void> {
     const request = await this.#read();
     const upstream = this.#etcd.request(this.headers).on('error', ignore).end(request);
@@ -125,7 +129,7 @@ export class Exchange {
     if (!this.#stream.closed) this.answer(answer);
   }
 
-  /** etcd does the request, and the client hears nothing of it. */
+  /** Lets etcd apply the request, without responding to the client. */
   async apply(): Promise<void> {
     await (await this.hold())();
   }
@@ -161,17 +165,17 @@ export class Exchange {
 
 type Handler = (exchange: Exchange) => unknown;
 
-/** A proxy that passes everything on, unless it is told otherwise. */
+/** A proxy that forwards every request by default. */
 export class Relay {
   address = '';
-  /** Gets the requests that `next` has not asked for. */
+  /** Handles the requests that no call of `next` is waiting for. */
   handler: Handler = (exchange) => exchange.pass();
   /** The methods of all requests so far. */
   readonly methods: string[] = [];
   readonly #exchanges: Exchange[] = [];
   readonly #planned: { readonly method: RegExp; readonly handler: Handler }[] = [];
 
-  /** As most proxies, it allows 128 streams on a connection. */
+  /** Starts a proxy that, like most, allows 128 streams per connection. */
   static async before(t: Owner, [target]: readonly string[]): Promise<Relay> {
     const relay = new Relay();
     const etcd = connectHttp2(`http://${target}`).on('error', ignore);
@@ -186,7 +190,7 @@ export class Relay {
     return `etcd://${this.address}`;
   }
 
-  /** Of all answers so far. */
+  /** The total size of all responses so far. */
   get answerBytes(): number {
     return this.#exchanges.reduce((sum, { answerBytes }) => sum + answerBytes, 0);
   }
@@ -207,7 +211,7 @@ export class Relay {
   }
 }
 
-/** Leads each new connection to the address that `choose` names. */
+/** Routes each new connection to the address that `choose` returns. */
 export class Balancer {
   address = '';
   choose: () => string;
@@ -235,7 +239,7 @@ export class Balancer {
     return `etcd://${this.address}`;
   }
 
-  /** Ends all connections. */
+  /** Closes all connections. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
   }

@@ -1,15 +1,15 @@
-/** A store has a limited number of requests under way. The others wait. */
+/** Tests that an etcd store limits the number of requests in flight, and queues the others. */
 import test from 'ava';
 import { DrivenEtcd } from './simulated/driven.js';
 
-/** A store with two places. The answers to its puts take `putMs`. */
+/** Opens a store that allows two requests in flight. Each put takes `putMs`. */
 async function open(putMs: number) {
   const etcd = new DrivenEtcd();
   const client = etcd.client({}, { requestsMax: 2 });
   const store = await etcd.until(client.open());
   client.hazards.add((way, method) => (way === 'reply' && method === 'put' ? putMs : 0));
   const startMs = etcd.clock.nowMs();
-  /** Resolves to the time of the end, or to the error. */
+  /** Writes a key, and resolves to the time at which the write finished, or to its error. */
   const set = (key: unknown, options?) =>
     store.set(`${key}`, 1, options).then(
       () => Math.round(etcd.clock.nowMs() - startMs),
@@ -20,7 +20,7 @@ async function open(putMs: number) {
   return { etcd, store, set, burst };
 }
 
-test.serial('a burst of requests is sent a few at a time, in its order', async (t) => {
+test.serial('a burst of requests is sent in order, two at a time', async (t) => {
   const { etcd, burst } = await open(100);
 
   t.deepEqual(await etcd.until(burst(5)), [100, 100, 200, 200, 300]);
@@ -43,13 +43,16 @@ test.serial('a queued write that times out or is aborted is rejected and never s
   t.is(await etcd.until(store.count()), 2);
 });
 
-test.serial('requests that hang keep their places for a second', async (t) => {
-  const { etcd, store, burst } = await open(Infinity);
-  void burst(2, { timeoutMs: 60_000 });
-  await etcd.pass(1);
+test.serial(
+  'hung requests give up their slots after about a second, so that other calls can proceed',
+  async (t) => {
+    const { etcd, store, burst } = await open(Infinity);
+    void burst(2, { timeoutMs: 60_000 });
+    await etcd.pass(1);
 
-  t.false(await etcd.until(store.has('other', { timeoutMs: 1_200 })));
-});
+    t.false(await etcd.until(store.has('other', { timeoutMs: 1_200 })));
+  },
+);
 
 test.serial(
   'a lease is renewed even when the wait in the request queue exceeds its TTL',
@@ -64,21 +67,24 @@ test.serial(
   },
 );
 
-test.serial('under a lasting overload, the store still does as much as it can', async (t) => {
-  const { etcd, set } = await open(200);
-  const calls = [];
+test.serial(
+  'under sustained overload, the store still completes writes at its full capacity',
+  async (t) => {
+    const { etcd, set } = await open(200);
+    const calls = [];
 
-  // It can do 10 writes a second, and gets 20.
-  for (let at = 0; at < 200; at += 1) {
-    calls.push(set(at, { timeoutMs: 2_000 }));
-    await etcd.pass(50);
-  }
+    // The store can complete 10 writes per second, and receives 20.
+    for (let at = 0; at < 200; at += 1) {
+      calls.push(set(at, { timeoutMs: 2_000 }));
+      await etcd.pass(50);
+    }
 
-  const ends = await etcd.until(Promise.all(calls));
-  t.true(ends.filter(Number.isFinite).length >= 100);
-});
+    const ends = await etcd.until(Promise.all(calls));
+    t.true(ends.filter(Number.isFinite).length >= 100);
+  },
+);
 
-test.serial('closing the store rejects the queued calls', async (t) => {
+test.serial('close() rejects queued calls with RAFT_STOPPED', async (t) => {
   const { etcd, store, burst } = await open(Infinity);
   const calls = burst(8, { timeoutMs: 60_000 });
   await etcd.pass(1);

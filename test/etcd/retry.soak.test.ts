@@ -1,4 +1,4 @@
-/** The option `retry` on a real etcd, and the order of writes there. */
+/** Tests the `retry` option and the order of writes on a real etcd. */
 import { openStore } from '../../src/open-store.js';
 import { until } from '../support/until.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
@@ -7,7 +7,7 @@ import { Relay } from './relay.js';
 const etcd = etcdOfFile();
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
-withEtcd('of two sets that begin together, the second one stays', async (t) => {
+withEtcd('two concurrent set() calls for one key are applied in call order', async (t) => {
   await using store = await openStore(urlOf(await etcd()), { requestTimeoutMs: 60_000 });
   const keys = upTo(300).map((at) => `pair/${at}`);
 
@@ -16,47 +16,53 @@ withEtcd('of two sets that begin together, the second one stays', async (t) => {
   t.deepEqual(new Set(await store.getMany(keys)), new Set([2]));
 });
 
-withEtcd('calls outlast the leader and the majority, each once and in its order', async (t) => {
-  const members = await etcd();
-  await using store = await openStore(urlOf(members), { retry: true, requestTimeoutMs: 2_000 });
-  const sums = upTo(300).map((at) => store.increment('n', 1, at % 3 ? {} : { once: `${at}` }));
-  const claims = upTo(300).map(async (at) => {
-    await sums[at - 1];
-    return (await store.set(`claim/${at}`, at, { ifAbsent: true, ttlMs: 600_000 })).succeeded;
-  });
-  const ports = members.addresses.map((address) => Number(address.split(':')[1]));
+withEtcd(
+  'with retry, writes survive the loss of the leader and of the majority, and are applied once and in order',
+  async (t) => {
+    const members = await etcd();
+    await using store = await openStore(urlOf(members), { retry: true, requestTimeoutMs: 2_000 });
+    const sums = upTo(300).map((at) => store.increment('n', 1, at % 3 ? {} : { once: `${at}` }));
+    const claims = upTo(300).map(async (at) => {
+      await sums[at - 1];
+      return (await store.set(`claim/${at}`, at, { ifAbsent: true, ttlMs: 600_000 })).succeeded;
+    });
+    const ports = members.addresses.map((address) => Number(address.split(':')[1]));
 
-  await sums[50];
-  const { port } = await members.leader();
-  await members.kill(port);
-  await sums[150];
-  const other = ports.find((one) => one !== port);
-  await members.kill(other);
-  const late = await t.throwsAsync(store.get('n', { timeoutMs: 3_000 }));
-  await Promise.all([members.restart(port), members.restart(other)]);
+    await sums[50];
+    const { port } = await members.leader();
+    await members.kill(port);
+    await sums[150];
+    const other = ports.find((one) => one !== port);
+    await members.kill(other);
+    const late = await t.throwsAsync(store.get('n', { timeoutMs: 3_000 }));
+    await Promise.all([members.restart(port), members.restart(other)]);
 
-  t.like(late, { code: 'RAFT_TIMEOUT', retryable: true });
-  t.deepEqual(await Promise.all(sums), upTo(300));
-  t.deepEqual(new Set(await Promise.all(claims)), new Set([true]));
-});
+    t.like(late, { code: 'RAFT_TIMEOUT', retryable: true });
+    t.deepEqual(await Promise.all(sums), upTo(300));
+    t.deepEqual(new Set(await Promise.all(claims)), new Set([true]));
+  },
+);
 
-withEtcd('a fault that outlasts the ttlMs of a write does not fail it', async (t) => {
-  const members = await etcd();
-  const relay = await Relay.before(t, members.addresses);
-  await using store = await openStore(relay.url, { retry: true });
-  await using direct = await openStore(urlOf(members));
-  await direct.set('clock', 1, { ttlMs: 4_000 });
-  relay.handler = (one) => (one.method === 'Txn' ? one.fail(14, 'no upstream') : one.pass());
+withEtcd(
+  'with retry, a write succeeds even if an outage lasts longer than its ttlMs',
+  async (t) => {
+    const members = await etcd();
+    const relay = await Relay.before(t, members.addresses);
+    await using store = await openStore(relay.url, { retry: true });
+    await using direct = await openStore(urlOf(members));
+    await direct.set('clock', 1, { ttlMs: 4_000 });
+    relay.handler = (one) => (one.method === 'Txn' ? one.fail(14, 'no upstream') : one.pass());
 
-  const call = store.set('brief', 1, { ttlMs: 2_000 });
-  await until(async () => !(await direct.has('clock')));
-  relay.handler = (one) => one.pass();
+    const call = store.set('brief', 1, { ttlMs: 2_000 });
+    await until(async () => !(await direct.has('clock')));
+    relay.handler = (one) => one.pass();
 
-  const { revision } = await call;
-  t.like(await direct.entry('brief', { revision }), { value: 1, version: 1 });
-});
+    const { revision } = await call;
+    t.like(await direct.entry('brief', { revision }), { value: 1, version: 1 });
+  },
+);
 
-withEtcd('a burst of writes and of reads waits', async (t) => {
+withEtcd('with retry, bursts of 10,000 writes and 10,000 reads all succeed', async (t) => {
   await using store = await openStore(urlOf(await etcd()), { retry: true, prefix: 'burst/' });
   const keys = upTo(10_000).map(String);
 

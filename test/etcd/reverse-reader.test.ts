@@ -1,4 +1,7 @@
-/** Ranges in descending order, on a model of etcd that counts what it has to load. */
+/**
+ * Tests reading ranges in descending order, on a model of etcd that counts the entries that it has
+ * to load.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { systemClock } from '../../src/base/time/clock.js';
@@ -49,7 +52,7 @@ async function readBackwards(given: readonly string[], limit: number) {
   return { read, expected: keys.toReversed(), ...cost };
 }
 
-test('every key is read once, in descending order, whatever its bytes @slow', async (t) => {
+test('a reverse scan returns every key once and in descending order, for arbitrary key bytes @slow', async (t) => {
   const unit = fc.constantFrom('\0', '\x01', 'a', 'b', '\xfe', '\xff');
   const keys = fc.array(fc.string({ unit, minLength: 1, maxLength: 6 }), { size: 'medium' });
 
@@ -68,7 +71,7 @@ for (const [shape, keyAt] of Object.entries<(at: number) => string>({
   hashes: (at) => Buffer.from(Uint32Array.of(at * 2_654_435_761).buffer).toString('latin1'),
   'a long prefix': (at) => `${'tenant/'.repeat(30)}${String(at).padStart(12, '0')}`,
 })) {
-  test(`etcd loads each entry a few times, not once for each page: ${shape}`, async (t) => {
+  test(`a reverse scan makes etcd load each entry only a few times, not once per page: ${shape}`, async (t) => {
     const keys = Array.from({ length: count }, (_, at) => keyAt(at));
 
     const { read, expected, loaded, requests } = await readBackwards(keys, 1_000);

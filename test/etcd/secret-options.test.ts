@@ -1,4 +1,7 @@
-/** Errors end up in logs, so an invalid etcd option must not reveal a password or a private key. */
+/**
+ * Tests that the error for an invalid etcd option or URL never reveals a password or a private key,
+ * because errors end up in logs.
+ */
 import { createServer } from 'node:net';
 import { inspect } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
@@ -75,7 +78,7 @@ test('valid secrets are passed on unchanged', (t) => {
   t.is(String(resolved.credentials?.privateKey), privateKey);
 });
 
-test('a URL with credentials is rejected without being shown or dialled', async (t) => {
+test('a URL with credentials is rejected without connecting, and the error does not show them', async (t) => {
   const server = createServer(() => t.fail('the store has connected'));
   const host = await listen(t, server);
   const message =

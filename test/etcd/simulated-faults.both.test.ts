@@ -1,11 +1,14 @@
-/** Each fault of the simulated etcd reaches a store, heals, and repeats with its seed. */
+/**
+ * Tests that a store recovers from each fault of the simulated etcd, and that the same seed
+ * reproduces the same run.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { simulate } from '../../src/lab/test/index.js';
 import { soak } from '../support/soak.js';
 import { type FaultName, faults } from './simulated/faults.js';
 import { etcdStage } from './simulated/stage.js';
 
-/** A client counts, with a watch open, until the fault is over. */
+/** Increments and watches a counter before, during and after the fault. */
 async function countThrough(seed: number, fault: FaultName) {
   const result = { calls: [] as [ms: number, total: number][], watched: [] as number[] };
   await simulate({ seed, faults: 'none', size: 1 }, async (sim) => {
@@ -32,14 +35,17 @@ async function countThrough(seed: number, fault: FaultName) {
 }
 
 for (const fault of Object.keys(faults) as FaultName[]) {
-  soak(`with retry, each increment is done once and watched once: ${fault}`, async (t) => {
-    for (let seed = 1; seed <= 3; seed += 1) {
-      const { calls, watched } = await countThrough(seed, fault);
+  soak(
+    `with retry, each increment is applied once and reported once by a watch: ${fault}`,
+    async (t) => {
+      for (let seed = 1; seed <= 3; seed += 1) {
+        const { calls, watched } = await countThrough(seed, fault);
 
-      const expected = calls.map((_, at) => at + 1);
-      t.true(calls.length > 5);
-      t.deepEqual([calls.map(([, total]) => total), watched], [expected, expected]);
-      if (seed === 1) t.deepEqual((await countThrough(seed, fault)).calls, calls);
-    }
-  });
+        const expected = calls.map((_, at) => at + 1);
+        t.true(calls.length > 5);
+        t.deepEqual([calls.map(([, total]) => total), watched], [expected, expected]);
+        if (seed === 1) t.deepEqual((await countThrough(seed, fault)).calls, calls);
+      }
+    },
+  );
 }

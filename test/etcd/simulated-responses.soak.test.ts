@@ -1,4 +1,4 @@
-/** The simulated etcd and a real one give the same answers to random requests. */
+/** Tests that the simulated etcd and a real one give the same responses to random requests. */
 
 import { Prng } from '../../src/base/prng.js';
 import { EtcdMember } from '../../src/etcd/connection/member.js';
@@ -14,7 +14,7 @@ const realEtcd = etcdOfFile(quickEtcd);
 const names = ['a', 'a\0', 'a/1', 'a/2', 'b', 'c', 'd', 'e'];
 const last = Buffer.from('z');
 
-/** Draws requests. A lease is its position among those that were granted. */
+/** Generates random requests. A lease is identified by its index among the granted leases. */
 class Requests {
   revision = 1;
   leases = 0;
@@ -117,9 +117,9 @@ class Requests {
   }
 }
 
-/** One of the two. It translates the ids of leases, and drops what may differ. */
+/** Wraps either etcd. It translates lease ids, and drops the fields that are allowed to differ. */
 class Side {
-  /** The first one has never existed. */
+  /** The lease ids by index. The first one is a lease that never existed. */
   readonly ids = ['123'];
   readonly #member: EtcdMember;
   readonly #until: <T>(work: Promise<T>) => Promise<T>;
@@ -143,7 +143,7 @@ class Side {
     }
   }
 
-  /** The events up to a revision, or else the compaction that has ended the watch. */
+  /** Returns the events up to `revision`, or the compaction that canceled the watch. */
   watch(create: object, revision: number): Promise<unknown> {
     const read = async (): Promise<unknown> => {
       const { signal } = new AbortController();
@@ -213,7 +213,7 @@ withEtcd('random requests and watches get the same responses as from a real etcd
     for (let count = 0; count < 400 && t.passed; count += 1) await both(...requests.next());
     await both('put', { key: last });
     const { revision, compacted } = etcd.keys;
-    // Whether a start at the very revision of a compaction has its deletes depends on the version.
+    // Whether a watch from exactly the compacted revision sees its deletes depends on the version.
     const starts = [compacted - 1, compacted + 1, requests.someRevision(), revision];
     const creates = starts
       .filter((start) => start > 0 && start <= revision && start !== compacted)

@@ -1,4 +1,7 @@
-/** The generated programs on the simulated etcd, with its faults and with tiny bounds. */
+/**
+ * Tests the randomly generated programs of test/generated/ on the simulated etcd, with faults and
+ * very small internal limits.
+ */
 import test from 'ava';
 import { seedsOf } from '../support/seeds.js';
 import { runGenerated } from './simulated/generated.js';
@@ -10,10 +13,13 @@ const seeds = {
 };
 
 for (const name of ['store', 'queue', 'cache'] as const) {
-  test.serial(`random calls of a ${name} make progress, and fit the model`, async (t) => {
-    let calls = 0;
-    for (const seed of seeds[name]) calls += (await runGenerated(name, seed, 20)).calls.length;
+  test.serial(
+    `random ${name} calls on the simulated etcd make progress and match the reference model`,
+    async (t) => {
+      let calls = 0;
+      for (const seed of seeds[name]) calls += (await runGenerated(name, seed, 20)).calls.length;
 
-    t.true(calls > 20 * seeds[name].length);
-  });
+      t.true(calls > 20 * seeds[name].length);
+    },
+  );
 }

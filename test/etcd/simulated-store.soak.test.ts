@@ -1,4 +1,6 @@
-/** The suite of every store passes on the simulated etcd, as it does on a real one. */
+/**
+ * Tests the simulated etcd with the store suite (test/api/suite/), which also runs on a real etcd.
+ */
 import test from 'ava';
 import { testStore } from '../api/suite.js';
 import { DrivenEtcd } from './simulated/driven.js';
@@ -7,7 +9,7 @@ import { smallEtcdLimits } from './simulated/small-limits.js';
 const tiny = Object.fromEntries(
   Object.entries(smallEtcdLimits).map(([name, values]) => [name, values.at(-1)]),
 );
-// A move takes at most a page, and the suite expects all that it has asked for.
+// A move handles at most one page, and the suite expects it to move all the requested keys.
 delete tiny.pageBytesMax;
 
 for (const [name, weak, options, limits] of [

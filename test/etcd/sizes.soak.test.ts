@@ -1,4 +1,7 @@
-/** A store on etcd with bursts, large values, a full etcd, and many things that have ended. */
+/**
+ * Tests a store on a real etcd with bursts, large values and an exhausted storage quota, and checks
+ * that finished watches, locks and leases free their memory.
+ */
 
 import { setImmediate } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
@@ -21,7 +24,7 @@ function countOf(revisions: readonly RevisionChanges[]): number {
   return revisions.reduce((sum, { changes }) => sum + changes.length, 0);
 }
 
-withEtcd('a watch gets every change of a burst of large values', async (t) => {
+withEtcd('a watch delivers every change in a burst of 400 large values', async (t) => {
   await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'large/' });
   const count = 400;
   const seen = until(store.watch({}), 'end');
@@ -51,7 +54,7 @@ withEtcd(
   },
 );
 
-/** A store behind a proxy, and the MiB of the longest answer that has passed it. */
+/** Opens a store behind a proxy that measures the largest response in MiB. */
 async function measured(t, prefix: string) {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const exchanges: Exchange[] = [];
@@ -62,7 +65,7 @@ async function measured(t, prefix: string) {
   return { store, longestMib };
 }
 
-withEtcd('no page exceeds 8 MiB where large values follow small ones', async (t) => {
+withEtcd('no page of a scan exceeds 8 MiB when large values follow small ones', async (t) => {
   const { store, longestMib } = await measured(t, 'mixed/');
   const keys = Array.from({ length: 180 }, (_, at) => `${100 + at}`);
   for (const [at, key] of keys.entries()) {
@@ -92,7 +95,7 @@ withEtcd(
 
 const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
 
-withEtcd('an etcd that is full can be emptied, as its error says', async (t) => {
+withEtcd('a full etcd can be recovered by following the steps in the error message', async (t) => {
   const members = await small();
   await using store = await openEtcdStore(urlOf(members), patient);
   const [kept] = [await store.lock('a', { ttlMs: 600_000 }), await store.lock('b')];
@@ -142,17 +145,20 @@ withEtcd('a store retains no state for finished watches, locks and leases', asyn
   }
 });
 
-withEtcd('close frees what a watch has not read, although the program keeps it', async (t) => {
-  const store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'unread/' });
-  const [unread, read] = [store.watch({}), store.watch({})];
-  await store.set('key', 1);
-  await Promise.all([unread.next(), read.next()]);
-  await store.set('end', 1);
-  await read.next();
+withEtcd(
+  "close() frees a watch's unread changes even if the application still references the watch",
+  async (t) => {
+    const store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'unread/' });
+    const [unread, read] = [store.watch({}), store.watch({})];
+    await store.set('key', 1);
+    await Promise.all([unread.next(), read.next()]);
+    await store.set('end', 1);
+    await read.next();
 
-  await store.close();
+    await store.close();
 
-  await t.throwsAsync(read.next(), { code: 'RAFT_STOPPED' });
-  while (queryObjects(WatchStream, { format: 'count' }) > 0) await setImmediate();
-  await t.throwsAsync(unread.next(), { code: 'RAFT_STOPPED' });
-});
+    await t.throwsAsync(read.next(), { code: 'RAFT_STOPPED' });
+    while (queryObjects(WatchStream, { format: 'count' }) > 0) await setImmediate();
+    await t.throwsAsync(unread.next(), { code: 'RAFT_STOPPED' });
+  },
+);

@@ -1,4 +1,4 @@
-/** Finds the keys and ranges in a request to etcd that leave a prefix. */
+/** Finds the keys and ranges in an etcd request that lie outside a prefix. */
 import { nameOf } from '../../src/etcd/key-space.js';
 
 /** `prefix` ends with a slash. `message` is a decoded request of any kind, or a part of one. */

@@ -1,4 +1,4 @@
-/** `balsa status` on a real etcd. */
+/** Tests `balsa status` against a real etcd. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { balsaHere } from '../cli/in-process.js';
@@ -9,7 +9,7 @@ import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.j
 const three = etcdOfFile();
 const one = etcdOfFile(quickEtcd);
 
-withEtcd('a dead member is noticed, also if the URL does not name it', async (t) => {
+withEtcd('balsa status reports a dead member, even if the URL does not list it', async (t) => {
   const members = await three();
   const { port } = await members.leader();
   const [dead = '', other = ''] = members.addresses.filter((at) => !at.endsWith(`:${port}`));
@@ -32,7 +32,7 @@ withEtcd('a dead member is noticed, also if the URL does not name it', async (t)
 });
 
 withEtcd(
-  'an alarm is reported as a problem, and a rejected user gets an error instead of a status',
+  'balsa status reports an alarm as a problem, and fails with RAFT_ACCESS_DENIED without credentials',
   async (t) => {
     const members = await one();
     const words = ['--store', urlOf(members), ...patient];

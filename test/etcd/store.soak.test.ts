@@ -1,4 +1,7 @@
-/** A real etcd with three members is a store, whatever its codec, with exactlyOnce and without. */
+/**
+ * Tests a real three-member etcd with the store suite (test/api/suite/), once with the default
+ * options and once with the JSON codec and `exactlyOnce`.
+ */
 
 import { systemClock } from '../../src/base/time/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';

@@ -1,4 +1,7 @@
-/** Under fake timers, and under Jest, the connections of all stores share one thread. */
+/**
+ * Tests the worker thread that carries the gRPC connections of all stores when fake timers or Jest
+ * are in use.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { runInNewContext } from 'node:vm';
@@ -8,7 +11,7 @@ import { classifyFailure } from '../../src/etcd/failure.js';
 import { ThreadChannel } from '../../src/etcd/transport/thread-channel.js';
 import { hangMs } from '../support/hang.js';
 
-test('a channel that closes does not end the requests of the others in its thread', async (t) => {
+test('closing one channel does not fail the requests of other channels on the same thread', async (t) => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume());
   await once(silent.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => void silent.close());
@@ -27,7 +30,7 @@ test('a channel that closes does not end the requests of the others in its threa
   t.like(failure, { code: status.CANCELLED });
 });
 
-test('an error of that thread keeps its text under Jest, where it has another class', (t) => {
+test('a thread error keeps its message under Jest, where it is an Error from another realm', (t) => {
   const failure = runInNewContext('new Error("out of memory")');
 
   t.is(

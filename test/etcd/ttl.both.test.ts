@@ -1,4 +1,7 @@
-/** Keys with `ttlMs` share leases of etcd, and never end early. Empty leases are revoked. */
+/**
+ * Tests keys with `ttlMs` on a real etcd: they share leases and never expire early, and leases
+ * without keys are revoked.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
@@ -36,7 +39,7 @@ const leaseOf = async (store, key) => (await store.entry(key)).leaseId;
 const exists = async (id) => (await leasesOf(await etcd())).includes(id);
 const revoke = async (id) => await ask(await etcd(), 'lease/revoke', leaseNamed(id));
 
-soakWithEtcd('an increment gives its time to a key that it creates, and to no other', async (t) => {
+soakWithEtcd('increment() applies ttlMs only when it creates the key', async (t) => {
   const store = await open(t);
   await store.set('old', 5);
   await store.increment('kept', 1, long);
@@ -55,22 +58,25 @@ soakWithEtcd('an increment gives its time to a key that it creates, and to no ot
   await store.delete('kept');
 });
 
-withEtcd('keys and records of once that end together share a lease', async (t) => {
-  const { store, grants } = await behindRelay(t);
-  const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
+withEtcd(
+  'keys and idempotency records that expire at about the same time share leases',
+  async (t) => {
+    const { store, grants } = await behindRelay(t);
+    const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
 
-  await Promise.all(keys.map((key) => store.set(key, 1, { ...long, once: key })));
-  await store.set('later', 1, { ttlMs: 2 * long.ttlMs });
+    await Promise.all(keys.map((key) => store.set(key, 1, { ...long, once: key })));
+    await store.set('later', 1, { ttlMs: 2 * long.ttlMs });
 
-  t.true(grants() < 20, `${grants()} leases`);
-  const minutesOf = async (key) => Math.round((await store.ttl(key)) / 60_000);
-  t.deepEqual(
-    [await minutesOf('k0'), await minutesOf('k49'), await minutesOf('later')],
-    [10, 10, 20],
-  );
-});
+    t.true(grants() < 20, `${grants()} leases`);
+    const minutesOf = async (key) => Math.round((await store.ttl(key)) / 60_000);
+    t.deepEqual(
+      [await minutesOf('k0'), await minutesOf('k49'), await minutesOf('later')],
+      [10, 10, 20],
+    );
+  },
+);
 
-soakWithEtcd('a lease with hundreds of keys gets no more', async (t) => {
+soakWithEtcd('new keys get another lease once a lease has hundreds of keys', async (t) => {
   const store = await open(t);
   const batchOf = (name) => Array.from({ length: 100 }, (_, at) => [`${name}${at}`, 1] as const);
 
@@ -79,25 +85,28 @@ soakWithEtcd('a lease with hundreds of keys gets no more', async (t) => {
   t.not(await leaseOf(store, 'd0'), await leaseOf(store, 'a0'));
 });
 
-soakWithEtcd('a write does not fail with another one whose grant it has waited for', async (t) => {
-  const { relay, store } = await behindRelay(t);
-  const stop = new AbortController();
-  const held = relay.next(/LeaseGrant/, (one) => one.hold());
+soakWithEtcd(
+  'aborting a write does not fail another write that waits for the same lease grant',
+  async (t) => {
+    const { relay, store } = await behindRelay(t);
+    const stop = new AbortController();
+    const held = relay.next(/LeaseGrant/, (one) => one.hold());
 
-  const first = store.set('a', 1, { ...long, signal: stop.signal });
-  const second = store.set('b', 1, long);
-  await held;
-  stop.abort();
+    const first = store.set('a', 1, { ...long, signal: stop.signal });
+    const second = store.set('b', 1, long);
+    await held;
+    stop.abort();
 
-  t.like(await Promise.allSettled([first, second]), [
-    { status: 'rejected' },
-    { status: 'fulfilled' },
-  ]);
-});
+    t.like(await Promise.allSettled([first, second]), [
+      { status: 'rejected' },
+      { status: 'fulfilled' },
+    ]);
+  },
+);
 
 for (const exactlyOnce of [false, true]) {
   soakWithEtcd(
-    `a write whose own lease is gone acquires another, exactlyOnce ${exactlyOnce}`,
+    `a write gets a new lease if the lease for its TTL was revoked (exactlyOnce: ${exactlyOnce})`,
     async (t) => {
       const store = await open(t, undefined, { exactlyOnce });
       await using named = await store.lease();
@@ -118,7 +127,7 @@ for (const exactlyOnce of [false, true]) {
   );
 }
 
-soakWithEtcd('a key expires on time although etcd has restarted its lease', async (t) => {
+soakWithEtcd('a key expires on time even though restarting etcd renews its lease', async (t) => {
   const [members, store] = [await etcd(), await open(t)];
   const ttlMs = 8_000;
   await store.set('token', 'valid', { ttlMs });
@@ -133,7 +142,7 @@ soakWithEtcd('a key expires on time although etcd has restarted its lease', asyn
   t.like(await store.set('token', 'new', { ifAbsent: true }), { succeeded: true });
 });
 
-/** etcd 3.4 and 3.5 answer like this while a put is under way. */
+/** Omits the keys of a lease, as etcd 3.4 and 3.5 do while a put is in progress. */
 function listingNoKeys(one: Exchange): unknown {
   if (one.method !== 'LeaseTimeToLive') return one.pass();
   return one.rewrite((answer) => {
@@ -142,7 +151,7 @@ function listingNoKeys(one: Exchange): unknown {
   });
 }
 
-soakWithEtcd('a lease is revoked when it has no key left, and not before', async (t) => {
+soakWithEtcd('a lease is revoked when its last key is gone, and not before', async (t) => {
   const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
   relay.handler = listingNoKeys;
   const hours = (count) => ({ ttlMs: count * 3_600_000 });
@@ -165,7 +174,7 @@ for (const [where, isWithin] of [
   ['within the prefix, though etcd lists no keys', true],
   ['out of the prefix', false],
 ] as const) {
-  soakWithEtcd(`a busy key keeps its lease when it was moved ${where}`, async (t) => {
+  soakWithEtcd(`a frequently written key keeps its lease after it is moved ${where}`, async (t) => {
     const { relay, store } = await behindRelay(t);
     const other = await open(t, undefined, { prefix: '' });
     const to = isWithin ? `${t.title}to/` : 'beyond/';
@@ -192,7 +201,7 @@ for (const [where, isWithin] of [
 }
 
 soakWithEtcd(
-  'a store that closes revokes its empty leases, unless a write may still come',
+  'close() revokes empty leases, except one that a delayed write may still use',
   async (t) => {
     const { relay, store } = await behindRelay(t);
     const before = await leasesOf(await etcd());
@@ -215,25 +224,31 @@ soakWithEtcd(
   },
 );
 
-soakWithEtcd('a TTL that etcd does not accept is rejected immediately', async (t) => {
-  const store = await open(t);
+soakWithEtcd(
+  'a TTL that is too long for etcd fails with RAFT_INVALID_OPTION and writes nothing',
+  async (t) => {
+    const store = await open(t);
 
-  const tooLong = store
-    .atomic()
-    .set('a', 1, long)
-    .set('b', 1, { ttlMs: 2 ** 52 });
+    const tooLong = store
+      .atomic()
+      .set('a', 1, long)
+      .set('b', 1, { ttlMs: 2 ** 52 });
 
-  t.is(await codeOf(() => tooLong.commit()), 'RAFT_INVALID_OPTION');
-  t.is(await store.count(), 0);
-});
+    t.is(await codeOf(() => tooLong.commit()), 'RAFT_INVALID_OPTION');
+    t.is(await store.count(), 0);
+  },
+);
 
-soakWithEtcd('a lease of the program outlives its last key', async (t) => {
-  const [store, owner] = [await open(t), await open(t)];
-  const lease = await owner.lease(long);
-  await store.set('key', 1, { leaseId: lease.id });
+soakWithEtcd(
+  'a lease from store.lease() is not revoked when its last key is deleted',
+  async (t) => {
+    const [store, owner] = [await open(t), await open(t)];
+    const lease = await owner.lease(long);
+    await store.set('key', 1, { leaseId: lease.id });
 
-  await store.delete('key');
-  await store.close();
+    await store.delete('key');
+    await store.close();
 
-  t.true((await leasesOf(await etcd())).includes(lease.id));
-});
+    t.true((await leasesOf(await etcd())).includes(lease.id));
+  },
+);

@@ -1,4 +1,4 @@
-/** The store on other versions of etcd than the installed one, as a proxy plays them. */
+/** Tests the store against other etcd versions than the installed one, which a proxy imitates. */
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all, codeOf } from '../api/suite/stage.js';
@@ -21,50 +21,56 @@ async function behind(t, handler) {
 
 for (const separateLocks of [false, true]) {
   const register = separateLocks ? soakWithEtcd : withEtcd;
-  register(`3.7: a lock has one holder, with separateLocks ${separateLocks}`, async (t) => {
-    const { open } = await behind(t, answerAsNewest);
-    const [one, other] = [await open({ separateLocks }), await open({ separateLocks })];
-    const first = await one.lock('report');
-    const happened: string[] = [];
+  register(
+    `on etcd 3.7, a lock has one holder at a time (separateLocks: ${separateLocks})`,
+    async (t) => {
+      const { open } = await behind(t, answerAsNewest);
+      const [one, other] = [await open({ separateLocks }), await open({ separateLocks })];
+      const first = await one.lock('report');
+      const happened: string[] = [];
 
-    // More than a waiter reads at once.
-    const waiters = Array.from({ length: 20 }, (_, at) =>
-      (at % 2 ? one : other).withLock('report', async (locked) => {
-        happened.push('waiter');
-        await locked.set('runs', ((await locked.get<number>('runs')) ?? 0) + 1);
-      }),
-    );
-    await Promise.race([waitersAre(one, 'report', 20), ...waiters]);
-    const late = await open({ separateLocks });
-    t.is(await codeOf(() => late.lock('report', { timeoutMs: 100 })), 'RAFT_TIMEOUT');
-    happened.push('first');
-    await first.release();
-    await Promise.all(waiters);
+      // 20 waiters are more than one waiter reads in a single request.
+      const waiters = Array.from({ length: 20 }, (_, at) =>
+        (at % 2 ? one : other).withLock('report', async (locked) => {
+          happened.push('waiter');
+          await locked.set('runs', ((await locked.get<number>('runs')) ?? 0) + 1);
+        }),
+      );
+      await Promise.race([waitersAre(one, 'report', 20), ...waiters]);
+      const late = await open({ separateLocks });
+      t.is(await codeOf(() => late.lock('report', { timeoutMs: 100 })), 'RAFT_TIMEOUT');
+      happened.push('first');
+      await first.release();
+      await Promise.all(waiters);
 
-    t.is(happened[0], 'first');
-    t.is(await one.get('runs'), 20);
-  });
+      t.is(happened[0], 'first');
+      t.is(await one.get('runs'), 20);
+    },
+  );
 }
 
-withEtcd('3.7: lock keys are distinguished from data while reading few values', async (t) => {
-  const { relay, open } = await behind(t, answerAsNewest);
-  const store = await open({ codec: 'bytes' });
-  const data = Array.from({ length: 30 }, (_, at) => `job/${at + 10}`);
-  await store.setMany(data.map((key, at) => [key, new Uint8Array(at < 3 ? 0 : 10_000)]));
-  await store.set('job/ff', new Uint8Array(0), { ttlMs: 600_000 });
-  const lock = await store.lock('job');
-  const bytesBefore = relay.answerBytes;
+withEtcd(
+  'on etcd 3.7, lock keys are distinguished from data keys while reading few values',
+  async (t) => {
+    const { relay, open } = await behind(t, answerAsNewest);
+    const store = await open({ codec: 'bytes' });
+    const data = Array.from({ length: 30 }, (_, at) => `job/${at + 10}`);
+    await store.setMany(data.map((key, at) => [key, new Uint8Array(at < 3 ? 0 : 10_000)]));
+    await store.set('job/ff', new Uint8Array(0), { ttlMs: 600_000 });
+    const lock = await store.lock('job');
+    const bytesBefore = relay.answerBytes;
 
-  t.deepEqual(await all(store.keys()), [...data, 'job/ff']);
-  t.true(relay.answerBytes - bytesBefore < 50_000);
-  t.deepEqual(await all(store.keys({}, { reverse: true })), [...data, 'job/ff'].reverse());
-  t.is(await store.count(), 31);
-  t.is(Math.round((await store.ttl('job/ff')) / 60_000), 10);
-  t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
-  t.like(await store.delete({ prefix: 'job' }), { deleted: 31 });
-  t.like(await store.set('fenced', new Uint8Array(1), { lock }), { succeeded: true });
-  t.true(await store.breakLock('job'));
-});
+    t.deepEqual(await all(store.keys()), [...data, 'job/ff']);
+    t.true(relay.answerBytes - bytesBefore < 50_000);
+    t.deepEqual(await all(store.keys({}, { reverse: true })), [...data, 'job/ff'].reverse());
+    t.is(await store.count(), 31);
+    t.is(Math.round((await store.ttl('job/ff')) / 60_000), 10);
+    t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
+    t.like(await store.delete({ prefix: 'job' }), { deleted: 31 });
+    t.like(await store.set('fenced', new Uint8Array(1), { lock }), { succeeded: true });
+    t.true(await store.breakLock('job'));
+  },
+);
 
 const blindness = {
   'keys of a range': [(range, { rangeEnd }) => (rangeEnd.length ? [] : range.kvs), 'WRONG_SERVER'],
@@ -72,25 +78,28 @@ const blindness = {
 } as const;
 
 for (const [what, [kvsOf, code]] of Object.entries(blindness)) {
-  withEtcd(`a server that shows no ${what} gives nobody a lock that is held`, async (t) => {
-    const change = (answer, request) => {
-      const range = decode('RangeResponse', answer);
-      return encode('RangeResponse', {
-        ...range,
-        kvs: kvsOf(range, decode('RangeRequest', request)),
-      });
-    };
-    const { open } = await behind(t, (one) =>
-      one.method === 'Range' ? one.rewrite(change) : one.pass(),
-    );
-    const [holder, blind] = [await open({}, urlOf(await etcd())), await open()];
-    await holder.lock('report');
+  withEtcd(
+    `lock() fails instead of granting a held lock if the server's responses have no ${what}`,
+    async (t) => {
+      const change = (answer, request) => {
+        const range = decode('RangeResponse', answer);
+        return encode('RangeResponse', {
+          ...range,
+          kvs: kvsOf(range, decode('RangeRequest', request)),
+        });
+      };
+      const { open } = await behind(t, (one) =>
+        one.method === 'Range' ? one.rewrite(change) : one.pass(),
+      );
+      const [holder, blind] = [await open({}, urlOf(await etcd())), await open()];
+      await holder.lock('report');
 
-    t.is(await codeOf(() => blind.lock('report')), `RAFT_${code}`);
-  });
+      t.is(await codeOf(() => blind.lock('report')), `RAFT_${code}`);
+    },
+  );
 }
 
-withEtcd('a version that no test has seen gets one warning', async (t) => {
+withEtcd('an untested etcd version causes a single BALSA_ETCD_UNTESTED warning', async (t) => {
   const warnings: string[] = [];
   const { emitWarning } = process;
   t.teardown(() => Object.assign(process, { emitWarning }));

@@ -1,4 +1,7 @@
-/** A watch gives every change or ends with an error, whatever happens to the history of etcd. */
+/**
+ * Tests that a watch on a real etcd either delivers every change or fails with an error when etcd's
+ * history is compacted or restored from a backup.
+ */
 
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
@@ -17,7 +20,7 @@ const etcd = etcdOfFile(quickEtcd);
 const otherEtcd = etcdOfFile(quickEtcd);
 const patient = { requestTimeoutMs: 60_000 };
 
-/** The next changes in short, or the code of the error. */
+/** Returns a summary of the watch's next changes, or the error code. */
 function nextOf(watch: AsyncIterator<RevisionChanges>): Promise<string> {
   return watch.next().then(
     ({ value }) => inShort(value),
@@ -29,38 +32,44 @@ async function compactAt(revision: number | string): Promise<void> {
   await ask(await etcd(), 'kv/compaction', { revision, physical: true });
 }
 
-withEtcd('a delete at the revision of a compaction is not left out', async (t) => {
-  const members = await etcd();
-  await using store = await openStore(urlOf(members), patient);
-  const { revision: since } = await store.set('a/1', 1);
-  // The store does not hear of it, so its watch does not know that it has to catch up.
-  const { header } = await ask(members, 'kv/deleterange', { key: base64('a/1') });
-  await compactAt(header.revision);
+withEtcd(
+  'a watch fails with RAFT_COMPACTED instead of skipping a delete at the compacted revision',
+  async (t) => {
+    const members = await etcd();
+    await using store = await openStore(urlOf(members), patient);
+    const { revision: since } = await store.set('a/1', 1);
+    // The store doesn't see this delete, so its watch doesn't know that it is behind.
+    const { header } = await ask(members, 'kv/deleterange', { key: base64('a/1') });
+    await compactAt(header.revision);
 
-  const unaware = store.watch({ prefix: 'a/' }, { since });
-  await store.set('a/2', 2);
-  const aware = store.watch({ prefix: 'a/' }, { since });
+    const unaware = store.watch({ prefix: 'a/' }, { since });
+    await store.set('a/2', 2);
+    const aware = store.watch({ prefix: 'a/' }, { since });
 
-  t.deepEqual([await nextOf(unaware), await nextOf(aware)], ['RAFT_COMPACTED', 'RAFT_COMPACTED']);
-});
+    t.deepEqual([await nextOf(unaware), await nextOf(aware)], ['RAFT_COMPACTED', 'RAFT_COMPACTED']);
+  },
+);
 
-withEtcd('a new watch does not skip changes that are compacted before etcd has it', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  await using store = await openStore(relay.url, patient);
-  const holding = relay.next(/Watch/, (one) => one);
-  const watch = store.watch('b');
-  const held = await holding;
+withEtcd(
+  'a new watch skips no changes if they are compacted before its request reaches etcd',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    await using store = await openStore(relay.url, patient);
+    const holding = relay.next(/Watch/, (one) => one);
+    const watch = store.watch('b');
+    const held = await holding;
 
-  await store.set('b', 1);
-  await compactAt((await store.set('b', 2)).revision);
-  await store.set('b', 3);
-  held.pass();
+    await store.set('b', 1);
+    await compactAt((await store.set('b', 2)).revision);
+    await store.set('b', 3);
+    held.pass();
 
-  t.true(['b=1', 'RAFT_COMPACTED'].includes(await nextOf(watch)));
-});
+    t.true(['b=1', 'RAFT_COMPACTED'].includes(await nextOf(watch)));
+  },
+);
 
 soakWithEtcd(
-  'a client that was idle during a compaction can open a watch, unless it is late',
+  'a client that was idle during a compaction can start a watch, unless its thread blocks before the watch opens',
   async (t) => {
     const members = await etcd();
     // Time passes only when the test says so.
@@ -84,56 +93,65 @@ soakWithEtcd(
   },
 );
 
-withEtcd('a compaction does not overtake a watch of the same thread', async (t) => {
-  const members = await etcd();
-  await using store = await openStore(urlOf(members), patient);
-  await ask(members, 'kv/put', { key: base64('other') });
+withEtcd(
+  'compact() does not discard changes that a watch of the same store has yet to receive',
+  async (t) => {
+    const members = await etcd();
+    await using store = await openStore(urlOf(members), patient);
+    await ask(members, 'kv/put', { key: base64('other') });
 
-  const watch = store.watch('c');
-  await store.set('c', 1);
-  await store.compact((await store.set('c', 2)).revision);
+    const watch = store.watch('c');
+    await store.set('c', 1);
+    await store.compact((await store.set('c', 2)).revision);
 
-  t.is(await nextOf(watch), 'c=1');
-});
+    t.is(await nextOf(watch), 'c=1');
+  },
+);
 
-soakWithEtcd('the pings of an idle watch of all keys add nothing to it', async (t) => {
-  await using store = await openStore(urlOf(await etcd()), { ...patient, exactlyOnce: true });
-  await store.set('first', 1);
-  const watch = store.watch({});
-  // This key is an alarm clock.
-  await store.set('alarm', 1, { ttlMs: 1_000 });
-  t.deepEqual([await nextOf(watch), await nextOf(watch)], ['alarm=1', '-alarm']);
+soakWithEtcd(
+  'the liveness checks of an idle watch of all keys produce no change events',
+  async (t) => {
+    await using store = await openStore(urlOf(await etcd()), { ...patient, exactlyOnce: true });
+    await store.set('first', 1);
+    const watch = store.watch({});
+    // Waiting for this key to expire leaves the watch idle for a while.
+    await store.set('alarm', 1, { ttlMs: 1_000 });
+    t.deepEqual([await nextOf(watch), await nextOf(watch)], ['alarm=1', '-alarm']);
 
-  for (let at = 0; at < 50; at += 1) {
-    await store.set('e', at);
-    t.is(await nextOf(watch), `e=${at}`);
-  }
-});
+    for (let at = 0; at < 50; at += 1) {
+      await store.set('e', at);
+      t.is(await nextOf(watch), `e=${at}`);
+    }
+  },
+);
 
-soakWithEtcd('a reader that falls far behind gets every change once', async (t) => {
-  await using store = await openStore(urlOf(await etcd()), patient);
-  const watch = store.watch({ prefix: 'd/' });
-  const { revision: since } = await store.set('d/large', 0);
-  for (let at = 0; at < 12; at += 1) await store.set('d/large', 'x'.repeat(2 ** 20));
-  await Promise.all(Array.from({ length: 1_200 }, (_, at) => store.set(`d/${at}`, at)));
-  const { revision: last } = await store.delete({ prefix: 'd/' });
+soakWithEtcd(
+  'a watch whose consumer falls far behind delivers every revision exactly once',
+  async (t) => {
+    await using store = await openStore(urlOf(await etcd()), patient);
+    const watch = store.watch({ prefix: 'd/' });
+    const { revision: since } = await store.set('d/large', 0);
+    for (let at = 0; at < 12; at += 1) await store.set('d/large', 'x'.repeat(2 ** 20));
+    await Promise.all(Array.from({ length: 1_200 }, (_, at) => store.set(`d/${at}`, at)));
+    const { revision: last } = await store.delete({ prefix: 'd/' });
 
-  for (const [one, first] of [
-    [watch, since],
-    [store.watch({ prefix: 'd/' }, { since: since + 12 }), since + 13],
-  ] as const) {
-    const seen: number[] = [];
-    while (seen.at(-1) !== last) seen.push((await one.next()).value.revision);
-    t.deepEqual(
-      seen,
-      Array.from({ length: last - first + 1 }, (_, at) => first + at),
-    );
-  }
-});
+    for (const [one, first] of [
+      [watch, since],
+      [store.watch({ prefix: 'd/' }, { since: since + 12 }), since + 13],
+    ] as const) {
+      const seen: number[] = [];
+      while (seen.at(-1) !== last) seen.push((await one.next()).value.revision);
+      t.deepEqual(
+        seen,
+        Array.from({ length: last - first + 1 }, (_, at) => first + at),
+      );
+    }
+  },
+);
 
 /**
- * A store that has written since a backup of etcd. `restore` goes back to it, and lets another
- * program write before the store can connect again.
+ * Opens a store that writes after a backup of etcd is taken. `restore` restores the backup, and
+ * lets another client write before the store can reconnect.
  */
 async function backedUp(t: ExecutionContext) {
   const members = await etcd();
@@ -163,7 +181,7 @@ async function backedUp(t: ExecutionContext) {
 const wasRestored = { code: 'RAFT_COMPACTED', details: { isRestored: true } };
 
 soakWithEtcd(
-  'a restore from a backup terminates watches and locks, and new ones work',
+  'after etcd is restored from a backup, existing watches and locks fail, and a new watch works',
   async (t) => {
     const { store, restore } = await backedUp(t);
     const lock = await store.lock('job', { ttlMs: 600_000 });
@@ -182,7 +200,7 @@ soakWithEtcd(
 );
 
 soakWithEtcd(
-  'a restore terminates a watch even if etcd has passed the old revision again',
+  "a watch fails after a restore even if etcd's revision has already passed the old one",
   async (t) => {
     const { store, restore } = await backedUp(t);
     const watch = store.watch('config');
@@ -193,14 +211,17 @@ soakWithEtcd(
   },
 );
 
-soakWithEtcd('a watch terminates if its address leads to a different cluster', async (t) => {
-  const [[young = ''], [old = '']] = [(await otherEtcd()).addresses, (await etcd()).addresses];
-  const balancer = await Balancer.before(t, () => young);
-  await using store = await openStore(balancer.url, patient);
-  const watch = store.watch('config');
+soakWithEtcd(
+  'a watch fails with RAFT_COMPACTED if it reconnects to a different etcd cluster',
+  async (t) => {
+    const [[young = ''], [old = '']] = [(await otherEtcd()).addresses, (await etcd()).addresses];
+    const balancer = await Balancer.before(t, () => young);
+    await using store = await openStore(balancer.url, patient);
+    const watch = store.watch('config');
 
-  balancer.choose = () => old;
-  balancer.cut();
+    balancer.choose = () => old;
+    balancer.cut();
 
-  t.like(await t.throwsAsync(watch.next()), wasRestored);
-});
+    t.like(await t.throwsAsync(watch.next()), wasRestored);
+  },
+);

@@ -1,4 +1,7 @@
-/** What the manual promises where etcd promises less than one expects, and reports of other clients. */
+/**
+ * Tests the documented behavior in cases where etcd's guarantees are weaker than one might expect,
+ * and scenarios from bug reports against other etcd clients. The tests run on the simulated etcd.
+ */
 import type { Lock } from '../../src/api/store.js';
 import { codeOf, inShort } from '../api/suite/stage.js';
 import { soak, test } from '../support/soak.js';
@@ -13,7 +16,7 @@ async function twoStores(weak: Partial<Weaknesses> = {}, seed = 1) {
   return { etcd, client, store, other };
 }
 
-/** The leader hangs for 20 s, from just before a renewal of the lock. It has woken at the end. */
+/** Holds a lock while the leader hangs for 20 s, from just before a renewal, and then resumes. */
 async function holdThroughHang(ttlMs: number, seed: number) {
   const { etcd, store } = await twoStores({ revokesOnWake: true }, seed);
   const lock: Lock = await etcd.until(store.lock('l', { ttlMs }));
@@ -27,14 +30,17 @@ async function holdThroughHang(ttlMs: number, seed: number) {
   return { hasOutlived, fenced, isAborted: lock.signal.aborted };
 }
 
-soak('a lock that a hung leader revokes aborts its signal, and fences its writes', async (t) => {
-  for (let seed = 1; seed <= 5; seed += 1) {
-    const lost = { hasOutlived: true, fenced: 'RAFT_LEASE_ENDED', isAborted: true };
-    t.deepEqual(await holdThroughHang(10_000, seed), lost);
-    t.deepEqual(await holdThroughHang(27_000, seed), lost);
-    t.like(await holdThroughHang(31_000, seed), { fenced: 'done', isAborted: false });
-  }
-});
+soak(
+  "if a hung leader resumes and revokes a lock, the lock's signal aborts and its fenced writes fail",
+  async (t) => {
+    for (let seed = 1; seed <= 5; seed += 1) {
+      const lost = { hasOutlived: true, fenced: 'RAFT_LEASE_ENDED', isAborted: true };
+      t.deepEqual(await holdThroughHang(10_000, seed), lost);
+      t.deepEqual(await holdThroughHang(27_000, seed), lost);
+      t.like(await holdThroughHang(31_000, seed), { fenced: 'done', isAborted: false });
+    }
+  },
+);
 
 soak(
   'a lease holder is notified within a second that a hung leader has revoked the lease',
@@ -73,7 +79,7 @@ soak('a hung leader causes no early expiry of keys written while it hung', async
 });
 
 soak(
-  'a stale read from a member that wakes up terminates the watches, as a restore does',
+  'a stale read from a member that resumes after a hang makes watches fail as they do after a restore',
   async (t) => {
     const { etcd, store } = await twoStores({ readsStaleOnWake: true });
     await etcd.until(store.set('a', 'old'));
@@ -117,7 +123,7 @@ soak(
 );
 
 soak(
-  '2,000 keys that are due together expire promptly, although etcd expires leases slowly',
+  '2,000 keys with the same TTL are deleted promptly, although etcd expires leases slowly',
   async (t) => {
     const { etcd, store } = await twoStores();
     const set = (_, at: number) => store.set(`k${at}`, 1, { ttlMs: 2_000 });
@@ -130,7 +136,7 @@ soak(
 );
 
 test.serial(
-  'a TTL runs from the call, or starts again if the write outlasts its lease',
+  'a TTL counts from the time of the call, but restarts if the write arrives after its lease expired',
   async (t) => {
     for (const [lateMs, leftMs] of [
       [500, 1_500],
@@ -151,35 +157,43 @@ test.serial(
   },
 );
 
-soak('a waiter whose lease is gone does not get the lock (etcd-io/etcd #11456)', async (t) => {
-  const { etcd, client, store, other } = await twoStores();
-  const held = await etcd.until(other.lock('l'));
-  const waiting = codeOf(() => store.lock('l', { ttlMs: 60_000 }));
-  await etcd.pass(1_000);
-  // The waiter learns of the release before it learns of its own end.
-  client.hazards.add((_, method) => (method === 'leaseKeepAlive' ? Infinity : 0));
-  etcd.revoke([...etcd.leases.all.keys()].at(-1));
+soak(
+  'a waiter whose lease was revoked does not acquire the lock (etcd-io/etcd #11456)',
+  async (t) => {
+    const { etcd, client, store, other } = await twoStores();
+    const held = await etcd.until(other.lock('l'));
+    const waiting = codeOf(() => store.lock('l', { ttlMs: 60_000 }));
+    await etcd.pass(1_000);
+    // The waiter sees the release before it notices that its own lease is gone.
+    client.hazards.add((_, method) => (method === 'leaseKeepAlive' ? Infinity : 0));
+    etcd.revoke([...etcd.leases.all.keys()].at(-1));
 
-  await etcd.until(held.release());
+    await etcd.until(held.release());
 
-  t.is(await etcd.until(waiting), 'RAFT_LEASE_ENDED');
-});
-
-soak('a lock that times out leaves no lease that is renewed (projecteru2/core #399)', async (t) => {
-  const { etcd, client, store } = await twoStores();
-  const hazard = (way: string, method: string) =>
-    method === 'leaseRevoke' || (way === 'reply' && method === 'txn') ? Infinity : 0;
-  client.hazards.add(hazard);
-
-  const code = await etcd.until(codeOf(() => store.lock('l', { ttlMs: 5_000, timeoutMs: 2_000 })));
-  t.deepEqual([code, etcd.leases.all.size], ['RAFT_TIMEOUT', 1]);
-  await etcd.pass(6_000);
-
-  t.is(etcd.leases.all.size, 0);
-});
+    t.is(await etcd.until(waiting), 'RAFT_LEASE_ENDED');
+  },
+);
 
 soak(
-  'a lease outlives the member through which it was renewed (etcd-io/etcd #13156)',
+  'after lock() times out, its lease is no longer renewed and expires (projecteru2/core #399)',
+  async (t) => {
+    const { etcd, client, store } = await twoStores();
+    const hazard = (way: string, method: string) =>
+      method === 'leaseRevoke' || (way === 'reply' && method === 'txn') ? Infinity : 0;
+    client.hazards.add(hazard);
+
+    const code = await etcd.until(
+      codeOf(() => store.lock('l', { ttlMs: 5_000, timeoutMs: 2_000 })),
+    );
+    t.deepEqual([code, etcd.leases.all.size], ['RAFT_TIMEOUT', 1]);
+    await etcd.pass(6_000);
+
+    t.is(etcd.leases.all.size, 0);
+  },
+);
+
+soak(
+  'a lease survives the failure of the member through which it was renewed (etcd-io/etcd #13156)',
   async (t) => {
     for (const outage of ['hung', 'isolated', 'down'] as const) {
       const { etcd, store } = await twoStores();
@@ -193,48 +207,57 @@ soak(
   },
 );
 
-soak('a watch leaves a member that is isolated (etcd-io/etcd #13822)', async (t) => {
-  const { etcd, store, other } = await twoStores();
-  const watch = store.watch('a');
-  await etcd.pass(500);
-  etcd.takeOut(etcd.leader, 'isolated');
-  await etcd.pass(3_000);
-  await etcd.until(other.get('a'));
+soak(
+  'a watch moves to another member when its member is isolated (etcd-io/etcd #13822)',
+  async (t) => {
+    const { etcd, store, other } = await twoStores();
+    const watch = store.watch('a');
+    await etcd.pass(500);
+    etcd.takeOut(etcd.leader, 'isolated');
+    await etcd.pass(3_000);
+    await etcd.until(other.get('a'));
 
-  await etcd.until(other.set('a', 1));
+    await etcd.until(other.set('a', 1));
 
-  t.is(inShort((await etcd.until(watch.next())).value), 'a=1');
-});
+    t.is(inShort((await etcd.until(watch.next())).value), 'a=1');
+  },
+);
 
-soak('a watch does not skip a delete at a compaction (etcd-io/etcd #19179)', async (t) => {
-  const { etcd, client, store, other } = await twoStores();
-  const { revision } = await etcd.until(store.set('a', 1));
-  const watch = store.watch('a', { since: revision });
-  await etcd.pass(500);
-  client.breakConnections();
+soak(
+  'a watch fails instead of skipping a delete at the compacted revision (etcd-io/etcd #19179)',
+  async (t) => {
+    const { etcd, client, store, other } = await twoStores();
+    const { revision } = await etcd.until(store.set('a', 1));
+    const watch = store.watch('a', { since: revision });
+    await etcd.pass(500);
+    client.breakConnections();
 
-  etcd.compact((await etcd.until(other.delete('a'))).revision);
-  await etcd.until(other.set('a', 2));
+    etcd.compact((await etcd.until(other.delete('a'))).revision);
+    await etcd.until(other.set('a', 2));
 
-  t.is(await etcd.until(codeOf(() => watch.next())), 'RAFT_COMPACTED');
-});
+    t.is(await etcd.until(codeOf(() => watch.next())), 'RAFT_COMPACTED');
+  },
+);
 
-soak('an idle watch goes on if 20 minutes of history are kept (etcd-io/etcd #8668)', async (t) => {
-  const { etcd, client, store, other } = await twoStores();
-  const watch = store.watch('a');
-  const next = watch.next();
-  await etcd.until(other.set('a', 0));
-  await etcd.until(next);
-  const pending = watch.next();
-  await etcd.pass(1_000);
-  for (const value of [1, 2, 3]) await etcd.until(other.set('b', value));
-  const { revision } = etcd.keys;
-  await etcd.pass(1_200_000);
-  etcd.compact(revision);
+soak(
+  'an idle watch survives a reconnection if 20 minutes of history are kept (etcd-io/etcd #8668)',
+  async (t) => {
+    const { etcd, client, store, other } = await twoStores();
+    const watch = store.watch('a');
+    const next = watch.next();
+    await etcd.until(other.set('a', 0));
+    await etcd.until(next);
+    const pending = watch.next();
+    await etcd.pass(1_000);
+    for (const value of [1, 2, 3]) await etcd.until(other.set('b', value));
+    const { revision } = etcd.keys;
+    await etcd.pass(1_200_000);
+    etcd.compact(revision);
 
-  client.breakConnections();
-  await etcd.pass(1_000);
-  await etcd.until(other.set('a', 1));
+    client.breakConnections();
+    await etcd.pass(1_000);
+    await etcd.until(other.set('a', 1));
 
-  t.is(inShort((await etcd.until(pending)).value), 'a=1');
-});
+    t.is(inShort((await etcd.until(pending)).value), 'a=1');
+  },
+);

@@ -1,4 +1,7 @@
-/** What `openStore` says when a URL leads to no usable etcd. Each answer comes within its time. */
+/**
+ * Tests the errors of `openStore` when the URL or options are invalid, or the address is not a
+ * usable etcd. Also tests the error for calling a `Cluster` method on an etcd store.
+ */
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -20,7 +23,7 @@ import { directoryOf } from '../support/directory.js';
 import { refusingAddress } from '../support/refusing-address.js';
 import { soak, test } from '../support/soak.js';
 
-/** For servers that never answer. All others are refused at once, and need no limit. */
+/** A short timeout for servers that never respond. The other cases fail immediately. */
 const soon = { requestTimeoutMs: 2_000 };
 
 async function refusal(t: ExecutionContext, url: string, options?: EtcdOptions) {
@@ -30,7 +33,7 @@ async function refusal(t: ExecutionContext, url: string, options?: EtcdOptions) 
   return `${error?.code} ${error?.message}`;
 }
 
-/** The port of a server that ends with the test. */
+/** Listens on a free port until the test finishes, and returns the port. */
 async function listen(t: ExecutionContext, server: Server): Promise<number> {
   const sockets = new Set<Socket>();
   // A client that gives up may reset its connection.
@@ -43,7 +46,7 @@ async function listen(t: ExecutionContext, server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A server that only says which version of etcd it is. */
+/** Starts a gRPC server that only implements `Status`, and reports the given etcd version. */
 async function fakeEtcd(
   t: ExecutionContext,
   version: string,
@@ -74,7 +77,7 @@ async function fakeEtcd(
 
 type Reply = (error: null, answer: Buffer) => void;
 
-soak('an address where nobody listens is named', async (t) => {
+soak('if the connection is refused, the RAFT_TIMEOUT error names the address', async (t) => {
   const told = await refusal(t, `etcd://${await refusingAddress(t)}`, soon);
 
   t.regex(
@@ -83,17 +86,20 @@ soak('an address where nobody listens is named', async (t) => {
   );
 });
 
-soak('a server that says nothing does not delay the error', async (t) => {
-  const port = await listen(
-    t,
-    createServer(() => undefined),
-  );
+soak(
+  'if the server never responds, openStore() fails with RAFT_TIMEOUT and advice on what to check',
+  async (t) => {
+    const port = await listen(
+      t,
+      createServer(() => undefined),
+    );
 
-  t.regex(
-    await refusal(t, `etcd://127.0.0.1:${port}`, soon),
-    /^RAFT_TIMEOUT .* failed: no response\. Check that etcd is reachable and not overloaded\.$/,
-  );
-});
+    t.regex(
+      await refusal(t, `etcd://127.0.0.1:${port}`, soon),
+      /^RAFT_TIMEOUT .* failed: no response\. Check that etcd is reachable and not overloaded\.$/,
+    );
+  },
+);
 
 test.serial('a server that speaks another protocol is not accepted as etcd', async (t) => {
   const port = await listen(
@@ -120,7 +126,7 @@ test.serial("a gRPC server without etcd's methods is not accepted as etcd", asyn
   );
 });
 
-test.serial('an etcd that is too old says its version', async (t) => {
+test.serial('the error for an etcd older than 3.4 includes its version', async (t) => {
   const port = await fakeEtcd(t, '3.3.25');
 
   t.regex(
@@ -129,7 +135,7 @@ test.serial('an etcd that is too old says its version', async (t) => {
   );
 });
 
-soak('each of several members is named with its problem', async (t) => {
+soak('if several members are unusable, the error names each one with its problem', async (t) => {
   const old = await fakeEtcd(t, '3.3.25');
   const silent = await listen(
     t,
@@ -191,7 +197,7 @@ soak(
   },
 );
 
-/** A key, and a certificate for an address that it has signed itself. */
+/** Creates a key and a self-signed certificate for an IP address. */
 async function certificateIn(directory: string, address: string) {
   const [key, certificate] = [join(directory, 'key.pem'), join(directory, 'certificate.pem')];
   const names = ['-subj', '/CN=etcd', '-addext', `subjectAltName=IP:${address}`];
@@ -224,31 +230,34 @@ test.serial('an invalid URL or option is rejected before anything is sent', asyn
   }
 });
 
-test.serial('without a URL, the store is embedded @slow', async (t) => {
+test.serial('openStore() without a URL opens an embedded store @slow', async (t) => {
   await using store = await openStore();
 
   await store.set('a', 1);
   t.is(store.peek('a'), 1);
 });
 
-test.serial('every method of a cluster says why an etcd has none', (t) => {
-  const known = EtcdStore.prototype as unknown as Record<string, () => void>;
-  const missing = clusterMethods.filter((method) => !(method in Cluster.prototype));
+test.serial(
+  'every Cluster method throws RAFT_WRONG_SERVER on an etcd store, explaining that it needs an embedded cluster',
+  (t) => {
+    const known = EtcdStore.prototype as unknown as Record<string, () => void>;
+    const missing = clusterMethods.filter((method) => !(method in Cluster.prototype));
 
-  t.deepEqual(missing, []);
-  for (
-    let made = Cluster.prototype;
-    made !== Object.prototype;
-    made = Object.getPrototypeOf(made)
-  ) {
-    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(made))) {
-      if (typeof value === 'function') t.true(name in known, name);
+    t.deepEqual(missing, []);
+    for (
+      let made = Cluster.prototype;
+      made !== Object.prototype;
+      made = Object.getPrototypeOf(made)
+    ) {
+      for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(made))) {
+        if (typeof value === 'function') t.true(name in known, name);
+      }
     }
-  }
-  for (const method of clusterMethods) {
-    t.throws(() => known[method]?.(), {
-      code: 'RAFT_WRONG_SERVER',
-      message: /only on an embedded cluster/,
-    });
-  }
-});
+    for (const method of clusterMethods) {
+      t.throws(() => known[method]?.(), {
+        code: 'RAFT_WRONG_SERVER',
+        message: /only on an embedded cluster/,
+      });
+    }
+  },
+);

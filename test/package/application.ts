@@ -1,4 +1,7 @@
-/** What the applications of Next.js and Nitro have in common: their use of balsa, and a server. */
+/**
+ * Provides what the Next.js and Nitro tests share: a module that uses balsa, and functions to build
+ * and serve an application.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, rmSync } from 'node:fs';
@@ -14,8 +17,8 @@ import { addPackages, installed, type ProjectFiles, root, run } from './project.
 const etcd = etcdOfFile(quickEtcd);
 
 /**
- * A module that uses the entries which a server may need. `tour()` resolves to what each has read.
- * It lacks express-session, because that package itself fails with Nitro's `noExternals`.
+ * A smoke test module that uses each entry point that a server may need. `tour()` resolves to the
+ * results. It omits express-session, which itself fails with Nitro's `noExternals`.
  */
 const tour = `import { createCluster, openStore } from 'balsa';
 import { checkHistory, operationsOf } from 'balsa/chaos';
@@ -62,7 +65,7 @@ async function page() {
   return html.includes('uplot') && html.includes('<script>');
 }
 
-/** So long a history is checked on a thread. */
+/** A history of this length is checked on a worker thread. */
 async function verdict() {
   const events = Array.from({ length: 40_002 }, (_, at) => ({
     process: 0, op: 'increment', key: 'k', time: at,
@@ -95,12 +98,12 @@ export async function tour() {
 
 export interface Application {
   readonly framework: 'next' | 'nitro';
-  /** Besides `tour.js`. */
+  /** The project's files, in addition to `tour.js`. */
   readonly files: ProjectFiles;
   readonly hasGrpc: boolean;
 }
 
-/** Resolves to the folder of the project. */
+/** Creates the project, and resolves to its directory. */
 export async function application(
   t: ExecutionContext,
   { framework, files, hasGrpc }: Application,
@@ -117,7 +120,7 @@ export interface Server {
   text(path: string): Promise<string>;
 }
 
-/** Starts `script` in a copy of the build output, after it has deleted the project. */
+/** Copies the build output, deletes the project, and starts `script` from the copy. */
 export async function serve(
   t: ExecutionContext,
   { cwd, output, script }: Record<'cwd' | 'output' | 'script', string>,
@@ -126,7 +129,7 @@ export async function serve(
   cpSync(join(cwd, output), copy, { recursive: true, verbatimSymlinks: true });
   rmSync(cwd, { recursive: true });
   const port = await freePort();
-  // Without etcd, the store loads gRPC, and then fails at the server itself.
+  // If etcd is not installed, the store still loads gRPC, and then fails to connect to this server.
   const ETCD_URL = isEtcdInstalled ? urlOf(await etcd()) : `etcd://127.0.0.1:${port}`;
   const address = { HOST: '127.0.0.1', HOSTNAME: '127.0.0.1', PORT: `${port}` };
   const env = { ...process.env, ...address, DATA_DIR: dataDir, ETCD_URL };
@@ -160,13 +163,13 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-/** What another process reads in the shared store of the server. */
+/** Reads a key from the server's shared store in another process. */
 export async function readBeside({ dataDir }: Server, key: string): Promise<string> {
   const words = ['lib/src/cli/main.js', 'get', key, '--data-dir', dataDir];
   return (await run(root, process.execPath, ...words)).stdout;
 }
 
-/** Asks the route `/tour`, which must answer with the result of `tour()`. */
+/** Requests `/tour`, and checks that it responds with the result of `tour()`. */
 export async function checkTour(
   t: ExecutionContext,
   server: Server,

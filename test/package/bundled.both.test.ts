@@ -1,4 +1,7 @@
-/** A program that esbuild has bundled, as docs/guide/bundlers.md says. */
+/**
+ * Tests applications that esbuild has bundled as docs/guide/bundlers.md describes, and that the
+ * built library avoids code that other bundlers mishandle.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -27,49 +30,63 @@ const files = {
   'next.js': 'export const next = (n) => n + 1;',
 };
 
-soak('a machine is a second entry point, and the error without it is short', async (t) => {
-  const cwd = await unpacked(t, files);
-  const outdir = join(directoryOf(t), '.output');
-  const entryPoints = ['server.js', 'jobs.js'];
-  await build({
-    absWorkingDir: cwd,
-    entryPoints,
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-    outdir,
-    external: ['@grpc/grpc-js'],
-  });
-  writeFileSync(join(outdir, 'package.json'), '{ "type": "module" }');
-  const serve = (options: object) =>
-    run(outdir, process.execPath, 'server.js', JSON.stringify(options));
+soak(
+  'a state machine works as a second bundle entry point, and the error for a missing one is short',
+  async (t) => {
+    const cwd = await unpacked(t, files);
+    const outdir = join(directoryOf(t), '.output');
+    const entryPoints = ['server.js', 'jobs.js'];
+    await build({
+      absWorkingDir: cwd,
+      entryPoints,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      outdir,
+      external: ['@grpc/grpc-js'],
+    });
+    writeFileSync(join(outdir, 'package.json'), '{ "type": "module" }');
+    const serve = (options: object) =>
+      run(outdir, process.execPath, 'server.js', JSON.stringify(options));
 
-  t.regex((await serve({ dataDir: 'data' })).stdout, /inside the build output/);
-  t.is((await serve({ dataDir: join(directoryOf(t), 'data') })).stdout, '2\n');
+    t.regex((await serve({ dataDir: 'data' })).stdout, /inside the build output/);
+    t.is((await serve({ dataDir: join(directoryOf(t), 'data') })).stdout, '2\n');
 
-  rmSync(join(outdir, 'jobs.js'));
-  for (const options of [{}, { threads: 0 }]) {
-    const failed = await serve(options);
-    t.regex(failed.stdout, /Cannot load the state machine module \S+jobs\.js: .* a separate file/);
-    t.true(failed.stdout.length < 10_000, `${failed.stdout.length} characters`);
-  }
-});
+    rmSync(join(outdir, 'jobs.js'));
+    for (const options of [{}, { threads: 0 }]) {
+      const failed = await serve(options);
+      t.regex(
+        failed.stdout,
+        /Cannot load the state machine module \S+jobs\.js: .* a separate file/,
+      );
+      t.true(failed.stdout.length < 10_000, `${failed.stdout.length} characters`);
+    }
+  },
+);
 
-soakWithEtcd('a bundle that was built without gRPC uses it once it is installed', async (t) => {
-  const program = `import { openStore } from 'balsa';
+soakWithEtcd(
+  'a bundle that was built without gRPC connects to etcd once gRPC is installed',
+  async (t) => {
+    const program = `import { openStore } from 'balsa';
     const closed = openStore(process.argv[2]).then((store) => store.close());
     console.log(await closed.then(() => 'opened', (error) => error.code));`;
-  const cwd = await unpacked(t, { 'app.js': program });
-  const options = { absWorkingDir: cwd, entryPoints: ['app.js'], outfile: 'out.js', bundle: true };
-  await build({ ...options, platform: 'node', format: 'esm', logLevel: 'error' });
-  const words = ['out.js', urlOf(await etcd())];
+    const cwd = await unpacked(t, { 'app.js': program });
+    const options = {
+      absWorkingDir: cwd,
+      entryPoints: ['app.js'],
+      outfile: 'out.js',
+      bundle: true,
+    };
+    await build({ ...options, platform: 'node', format: 'esm', logLevel: 'error' });
+    const words = ['out.js', urlOf(await etcd())];
 
-  t.is((await run(cwd, process.execPath, ...words)).stdout, 'RAFT_GRPC_MISSING\n');
-  link(cwd, '@grpc/grpc-js');
-  t.is((await run(cwd, process.execPath, ...words)).stdout, 'opened\n');
-});
+    t.is((await run(cwd, process.execPath, ...words)).stdout, 'RAFT_GRPC_MISSING\n');
+    link(cwd, '@grpc/grpc-js');
+    t.is((await run(cwd, process.execPath, ...words)).stdout, 'opened\n');
+  },
+);
 
-soak('an empty module in the place of gRPC counts as a missing package', async (t) => {
+soak('a bundle that aliases gRPC to an empty module fails with RAFT_GRPC_MISSING', async (t) => {
   const program = `import { createServer } from 'node:net';
     import { openStore } from 'balsa';
     const server = createServer().listen(0, '127.0.0.1', async () => {
@@ -85,11 +102,11 @@ soak('an empty module in the place of gRPC counts as a missing package', async (
   t.is((await run(cwd, process.execPath, 'out.js')).stdout, 'RAFT_GRPC_MISSING\n');
 });
 
-test('the library has no code that Turbopack or Nitro would misread', (t) => {
+test('the built library contains no code patterns that Turbopack or Nitro would mishandle', (t) => {
   const folder = join(root, 'lib/src');
   const scripts = filesIn(folder).filter((path) => /^[^/]*\.c?js$/.test(path));
   const misread = [
-    // Turbopack compiles the whole folder for it (src/base/runtime/new-thread.ts).
+    // This would make Turbopack compile the whole folder (see src/base/runtime/new-thread.ts).
     /new (?:\w+\.)?Worker\d*\(/,
     // Nitro replaces these, even in a string. src/built-file.ts copes with that.
     /import\.meta(?!\.url \?\? "file:)/,
@@ -103,7 +120,7 @@ test('the library has no code that Turbopack or Nitro would misread', (t) => {
   }
 });
 
-test('CommonJS loads without __filename, as it must in a bundle of Nitro', (t) => {
+test('the CommonJS build loads without __filename, as it must in a Nitro bundle', (t) => {
   const path = join(root, 'lib/src/keyv.cjs');
   const module = { exports: {} };
 

@@ -1,8 +1,11 @@
-/** Folders that are made once, for all tests in all processes. */
+/**
+ * Caches directories that are expensive to create, so that all tests in all processes can share
+ * them.
+ */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** The owner of an older lock was probably killed. */
+/** A lock that is older than this was probably left by a killed process. */
 const lockMaxMs = 120_000;
 
 function isHeld(lock: string): boolean {
@@ -11,8 +14,8 @@ function isHeld(lock: string): boolean {
 }
 
 /**
- * Fills a folder, unless another call has. It is filled as a draft, so it appears whole or not at
- * all. The lock only saves work: two calls that fill at once do no harm.
+ * Fills a directory, unless another call already has. It is filled under a temporary name, so it
+ * appears atomically. The lock only saves work, because two concurrent calls do no harm.
  */
 export async function cached(
   folder: string,

@@ -1,10 +1,10 @@
-/** The examples, as they lie in an installed package. */
+/** Tests that the examples run from an installed package. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { run, unpacked } from './project.js';
 
-/** The last line of each example. Those with an empty one are modules of the others. */
+/** The last line that each example prints. It is empty for modules that other examples import. */
 const lastLines: Readonly<Record<string, string>> = {
   'bring-your-own-actor': 'counter is down (reason: normal).',
   'bring-your-own-state-machine': 'All nodes have the same queue.',
@@ -16,7 +16,7 @@ const lastLines: Readonly<Record<string, string>> = {
   'sell-seats': 'ann: seat/1',
 };
 
-test('each example runs where it is installed, with nothing but Node.js', async (t) => {
+test('each example runs from the installed package with only Node.js, and prints the expected last line', async (t) => {
   const cwd = await unpacked(t);
   const folder = join(cwd, 'node_modules/balsa/examples');
   const examples = readdirSync(folder).filter((name) => name.endsWith('.ts'));
@@ -30,7 +30,7 @@ test('each example runs where it is installed, with nothing but Node.js', async 
   t.deepEqual(found, lastLines);
 });
 
-test('Raft over TCP runs where it is installed, and sends a snapshot', async (t) => {
+test('the Raft over TCP example runs from the installed package, and transfers a snapshot', async (t) => {
   const cwd = await unpacked(t);
   const demo = 'node_modules/balsa/examples/raft-over-tcp/demo.js';
 

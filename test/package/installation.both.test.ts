@@ -1,4 +1,4 @@
-/** The two ways to install balsa, as the docs show them, and what an installation contains. */
+/** Tests the two documented ways to install balsa, and the size and contents of an installation. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -21,31 +21,34 @@ function lockOf(folder: string): [string, Locked][] {
   return Object.entries(JSON.parse(text).packages);
 }
 
-/** As on a usual disk, where a file takes whole blocks. */
+/** Returns a folder's size on a typical disk, where each file occupies whole blocks. */
 function bytesIn(folder: string): number {
   const sizes = filesIn(folder).map((path) => statSync(join(folder, path)).size);
   return sizes.reduce((sum, size) => sum + Math.ceil(size / 4096) * 4096, 0);
 }
 
-soak('the package and its dependencies have less than 30 MB and no install script', async (t) => {
-  const folder = join(await unpacked(t), 'node_modules/balsa');
-  const dependencies = lockOf(root).filter(([path, { dev }]) => path !== '' && !dev);
-  // The lock also has the binaries of other platforms.
-  const folders = dependencies.map(([path]) => join(root, path)).filter(existsSync);
-  const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+soak(
+  'the package and its dependencies take less than 30 MB and have no install scripts',
+  async (t) => {
+    const folder = join(await unpacked(t), 'node_modules/balsa');
+    const dependencies = lockOf(root).filter(([path, { dev }]) => path !== '' && !dev);
+    // The lock file also lists the binaries for other platforms.
+    const folders = dependencies.map(([path]) => join(root, path)).filter(existsSync);
+    const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 
-  const bytes = [folder, ...folders].reduce((sum, path) => sum + bytesIn(path), 0);
+    const bytes = [folder, ...folders].reduce((sum, path) => sum + bytesIn(path), 0);
 
-  t.true(bytes < bytesMax, `${bytes} bytes`);
-  t.deepEqual(
-    dependencies.filter(([, { hasInstallScript }]) => hasInstallScript),
-    [],
-  );
-  for (const name of ['preinstall', 'install', 'postinstall']) t.false(name in scripts);
-});
+    t.true(bytes < bytesMax, `${bytes} bytes`);
+    t.deepEqual(
+      dependencies.filter(([, { hasInstallScript }]) => hasInstallScript),
+      [],
+    );
+    for (const name of ['preinstall', 'install', 'postinstall']) t.false(name in scripts);
+  },
+);
 
 for (const extension of ['js', 'cjs']) {
-  test(`the scripts in .${extension} hold the library once, and load it from few files`, (t) => {
+  test(`the .${extension} build contains the library once, and its main entry loads only a few chunks`, (t) => {
     const lib = join(root, 'lib');
     const read = (path: string): string => readFileSync(join(lib, path), 'utf8');
     const scripts = filesIn(lib).filter((path) => path.endsWith(`.${extension}`));
@@ -60,7 +63,7 @@ for (const extension of ['js', 'cjs']) {
   });
 }
 
-test('the code of a node is there once as a file, and embedded for each kind of module', (t) => {
+test('the code of a Raft node ships once as a file, and once embedded in each module format', (t) => {
   const lib = join(root, 'lib');
   const scripts = filesIn(lib).filter((path) => /\.c?js$/.test(path));
 
@@ -78,7 +81,7 @@ test('the code of a node is there once as a file, and embedded for each kind of 
   t.deepEqual(modules.filter(importsCommonJs), []);
 });
 
-test('the lock file names no registry', (t) => {
+test('no lock file contains a registry URL', (t) => {
   const projects = join(root, 'test/projects');
   const folders = [root, ...readdirSync(projects).map((name) => join(projects, name))];
 
@@ -99,7 +102,7 @@ async function checkInstallation(t: ExecutionContext, cwd: string): Promise<void
   t.regex((await run(cwd, balsa, 'start')).stdout, /leader/, 'the demonstration');
 }
 
-soak('balsa installs from a git URL, and runs the demonstration', async (t) => {
+soak('balsa installs from a git URL, and its API and CLI work', async (t) => {
   t.timeout(600_000);
   const cwd = emptyProject(t, apps);
 
@@ -108,7 +111,7 @@ soak('balsa installs from a git URL, and runs the demonstration', async (t) => {
   await checkInstallation(t, cwd);
 });
 
-soak('balsa installs from the archive of npm pack, and runs the demonstration', async (t) => {
+soak('balsa installs from an npm pack archive, and its API and CLI work', async (t) => {
   t.timeout(600_000);
   const cwd = emptyProject(t, apps);
   const clone = await freshClone(t);
@@ -123,7 +126,7 @@ soak('balsa installs from the archive of npm pack, and runs the demonstration', 
   await checkInstallation(t, cwd);
 });
 
-test('the main entry loads none of the code that applies commands', (t) => {
+test('the main entry point does not load the state machine code, which only nodes need', (t) => {
   for (const entry of ['index.js', 'index.cjs']) {
     const chunks = readFileSync(join(root, 'lib/src', entry), 'utf8').match(/chunk-\w+\.c?js/g);
     const sources = chunks.flatMap((name) => sourcesOf(`src/${name}`)).join();
@@ -135,7 +138,7 @@ test('the main entry loads none of the code that applies commands', (t) => {
 
 // A bundle with top-level await can deadlock on a late import of code that it shares, and a
 // deployment may remove the folder of a release that is still running.
-test('the main entry imports no file of the package later', (t) => {
+test("the main entry point has no dynamic import() of the package's own files", (t) => {
   const textOf = (name) => readFileSync(join(root, 'lib/src', name), 'utf8');
   const lateImport = /\bimport\(\s*(?:\/\*.*\*\/\s*)*"\.\/[^"]+"/g;
   const chunks = textOf('index.js').match(/chunk-\w+\.js/g);

@@ -1,10 +1,10 @@
-/** Follows the installation instructions of the manual, with a fresh clone of the checkout. */
+/** Follows the manual's installation instructions, using a fresh clone of the checkout. */
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { directoryOf, type Lifetime } from '../support/directory.js';
 import { root, run } from './project.js';
 
-/** A repository with the files of the checkout as they are now, and nothing that is built. */
+/** Creates a git repository with the checkout's current files and no build output. */
 export async function freshClone(t: Lifetime): Promise<string> {
   const clone = join(directoryOf(t), 'balsa');
   const listed = await run(root, 'git', 'ls-files', '-z', '-co', '--exclude-standard');

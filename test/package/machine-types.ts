@@ -1,3 +1,4 @@
+/** Provides programs with a custom state machine that must compile in strict TypeScript. */
 /** Programs with a custom machine, which must compile in strict TypeScript. */
 const many = Array.from({ length: 60 }, (_, at) => `apply(command: { kind: ${at} }): 'r${at}';`);
 

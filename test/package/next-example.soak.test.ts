@@ -1,4 +1,7 @@
-/** examples/next, as the package has it, served by two processes on one store. */
+/**
+ * Tests examples/next from the installed package: a Next.js cache handler that two server processes
+ * share through one store.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
@@ -14,7 +17,7 @@ import { addPackages, installed, run } from './project.js';
 
 const next = 'node_modules/next/dist/bin/next';
 
-/** The kinds of route that the example lacks. They fetch from the server of this file. */
+/** Additional kinds of route that the example lacks. They fetch from this file's origin server. */
 const files = {
   'origin.js': `export async function origin(name) {
     const options = { cache: 'force-cache', next: { tags: [name] } };
@@ -55,7 +58,7 @@ interface Server {
   ask(path: string, init?: RequestInit): Promise<Answer>;
 }
 
-/** What the origin answers for each name. It reads that when the request arrives. */
+/** The origin server's response for each name, which it looks up when a request arrives. */
 const texts = new Map<string, string | (() => Promise<string>)>();
 const origin = createServer(async ({ url }, response) => {
   const text = texts.get(url.slice(1));
@@ -98,8 +101,9 @@ function describe(server: Server, id: string, body: string): Promise<Answer> {
 }
 
 /**
- * Next.js answers before it has called the handler, so this waits until a counter has risen. A page
- * cannot show that moment: a request that overlaps the revalidation is a miss that stores nothing.
+ * Next.js responds before it calls the cache handler, so this waits until a counter changes.
+ * Polling a page would not work, because a request that overlaps the revalidation is a miss that
+ * stores nothing.
  */
 async function revalidate(server: Server, what: object): Promise<void> {
   const counters = async () => (await server.ask('/counters')).text;
@@ -129,7 +133,7 @@ test.serial.after.always(async () => {
   for (const end of teardowns.reverse()) await end();
 });
 
-test.serial('a page that one process has rendered is a hit in the other', async (t) => {
+test.serial('a page that one process has rendered is a cache hit in the other', async (t) => {
   texts.set('shared', 'first').set('none', 'gone');
   const found = ['/products/tea', '/fetched/shared/1', '/feed/shared', '/listed/known', '/old/1'];
 
@@ -142,21 +146,24 @@ test.serial('a page that one process has rendered is a hit in the other', async 
   t.is((await guest.ask('/listed/unknown')).status, 404);
 });
 
-test.serial('a client navigation and a prefetch get their parts of a cached page', async (t) => {
-  await describe(host, 'jam', 'Apricot');
-  await host.ask('/products/jam');
-  const prefetch = { 'next-router-prefetch': '1', 'next-router-segment-prefetch': '/_tree' };
+test.serial(
+  'client navigation and prefetch requests get the right parts of a cached page',
+  async (t) => {
+    await describe(host, 'jam', 'Apricot');
+    await host.ask('/products/jam');
+    const prefetch = { 'next-router-prefetch': '1', 'next-router-segment-prefetch': '/_tree' };
 
-  const navigation = await guest.ask('/products/jam', { headers: { rsc: '1' } });
-  const tree = await guest.ask('/products/jam', { headers: { rsc: '1', ...prefetch } });
+    const navigation = await guest.ask('/products/jam', { headers: { rsc: '1' } });
+    const tree = await guest.ask('/products/jam', { headers: { rsc: '1', ...prefetch } });
 
-  for (const answer of [navigation, tree]) t.like(answer, { status: 200, cache: 'HIT' });
-  t.regex(navigation.text, /^\w+:.*"Apricot"/s);
-  t.regex(tree.text, /__PAGE__/);
-  t.notRegex(tree.text, /Apricot/);
-});
+    for (const answer of [navigation, tree]) t.like(answer, { status: 200, cache: 'HIT' });
+    t.regex(navigation.text, /^\w+:.*"Apricot"/s);
+    t.regex(tree.text, /__PAGE__/);
+    t.notRegex(tree.text, /Apricot/);
+  },
+);
 
-test.serial('the next request after a write gets the new page from both', async (t) => {
+test.serial('after a write, both processes serve the new page on the next request', async (t) => {
   for (let round = 0; round < 10; round += 1) {
     const [writer, other] = round % 2 ? [host, guest] : [guest, host];
 
@@ -184,7 +191,7 @@ test.serial('revalidateTag invalidates the data, pages and routes with that tag'
 });
 
 test.serial(
-  'revalidatePath invalidates a page, and data that another page has stored',
+  'revalidatePath invalidates a page and the fetched data that it shares with another page',
   async (t) => {
     texts.set('shared', 'third');
 
@@ -198,20 +205,25 @@ test.serial(
   },
 );
 
-test.serial('a render that began before a revalidation is not served after it', async (t) => {
-  const answer = await new Promise<{ end(text: string): void; late: Promise<Answer> }>((begun) => {
-    texts.set('product/slow', () => new Promise((end) => begun({ end, late })));
-    const late = host.ask('/feed/product%2Fslow');
-  });
-  texts.set('product/slow', 'new');
+test.serial(
+  'a render that started before a revalidation is not served from the cache afterwards',
+  async (t) => {
+    const answer = await new Promise<{ end(text: string): void; late: Promise<Answer> }>(
+      (begun) => {
+        texts.set('product/slow', () => new Promise((end) => begun({ end, late })));
+        const late = host.ask('/feed/product%2Fslow');
+      },
+    );
+    texts.set('product/slow', 'new');
 
-  await describe(guest, 'slow', 'This revalidates the tag.');
-  answer.end('old');
+    await describe(guest, 'slow', 'This revalidates the tag.');
+    answer.end('old');
 
-  t.is((await answer.late).text, 'old');
-  t.like(await guest.ask('/feed/product%2Fslow'), { cache: 'MISS', text: 'new' });
-  t.like(await host.ask('/feed/product%2Fslow'), { cache: 'HIT', text: 'new' });
-});
+    t.is((await answer.late).text, 'old');
+    t.like(await guest.ask('/feed/product%2Fslow'), { cache: 'MISS', text: 'new' });
+    t.like(await host.ask('/feed/product%2Fslow'), { cache: 'HIT', text: 'new' });
+  },
+);
 
 test.serial('a page is rendered again after its revalidate time', async (t) => {
   const { text } = await host.ask('/timed');
@@ -234,21 +246,27 @@ test.serial('pages of 383 kB and of 1 MB are cached', async (t) => {
   t.notRegex(printed, /cache|RAFT_/i);
 });
 
-test.serial('the pages and the revalidations outlast a killed host', async (t) => {
-  const before = await host.ask('/products/jam');
+test.serial(
+  'cached pages and revalidation keep working after the host process is killed',
+  async (t) => {
+    const before = await host.ask('/products/jam');
 
-  host.child.kill('SIGKILL');
-  await describe(guest, 'tea', 'After the kill');
+    host.child.kill('SIGKILL');
+    await describe(guest, 'tea', 'After the kill');
 
-  t.deepEqual(await guest.ask('/products/jam'), before);
-  t.regex((await guest.ask('/products/tea')).text, /After the kill/);
-});
+    t.deepEqual(await guest.ask('/products/jam'), before);
+    t.regex((await guest.ask('/products/tea')).text, /After the kill/);
+  },
+);
 
-test.serial('another build gets the data of the last one, and none of its pages', async (t) => {
-  texts.set('shared', 'not fetched');
-  writeFileSync(join(cwd, '.next/BUILD_ID'), 'another');
+test.serial(
+  "a new build reuses the previous build's fetched data, but none of its pages",
+  async (t) => {
+    texts.set('shared', 'not fetched');
+    writeFileSync(join(cwd, '.next/BUILD_ID'), 'another');
 
-  const answer = await (await start()).ask('/feed/shared');
+    const answer = await (await start()).ask('/feed/shared');
 
-  t.like(answer, { cache: 'MISS', text: 'third' });
-});
+    t.like(answer, { cache: 'MISS', text: 'third' });
+  },
+);

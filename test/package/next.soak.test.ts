@@ -1,4 +1,6 @@
-/** An application of Next.js, built with Turbopack and served from its standalone output. */
+/**
+ * Tests a Next.js application that is built with Turbopack and served from its standalone output.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -32,23 +34,26 @@ for (const { title, settings, hasGrpc } of [
   { title: 'as an external package', settings: "serverExternalPackages: ['balsa']", hasGrpc: true },
   { title: 'bundled and without gRPC', settings: '', hasGrpc: false },
 ]) {
-  test.serial(`Next.js serves with balsa in its cache handler, and ${title}`, async (t) => {
-    const config = `export default {
+  test.serial(
+    `a Next.js application works with balsa in its cache handler, and in its routes ${title}`,
+    async (t) => {
+      const config = `export default {
       output: 'standalone', cacheHandler: import.meta.dirname + '/cache.cjs',
       experimental: { cpus: 1 }, ${settings}
     };`;
-    const all = { ...files, 'next.config.js': config, 'unused.txt': '' };
-    const cwd = await application(t, { framework: 'next', files: all, hasGrpc });
-    const output = '.next/standalone';
+      const all = { ...files, 'next.config.js': config, 'unused.txt': '' };
+      const cwd = await application(t, { framework: 'next', files: all, hasGrpc });
+      const output = '.next/standalone';
 
-    const built = await run(cwd, process.execPath, 'node_modules/next/dist/bin/next', 'build');
+      const built = await run(cwd, process.execPath, 'node_modules/next/dist/bin/next', 'build');
 
-    t.notRegex(built.stdout + built.stderr, /warning|node_modules\/balsa/i);
-    t.false(existsSync(join(cwd, output, 'unused.txt')), 'the whole project is traced');
-    const server = await serve(t, { cwd, output, script: 'server.js' });
-    await checkTour(t, server, { hasGrpc });
-    t.is(await server.text('/cached'), '1');
-    await until(async () => /FETCH/.test(await readBeside(server, 'cached').catch(() => '')));
-    t.is(await server.text('/cached'), '1');
-  });
+      t.notRegex(built.stdout + built.stderr, /warning|node_modules\/balsa/i);
+      t.false(existsSync(join(cwd, output, 'unused.txt')), 'the whole project is traced');
+      const server = await serve(t, { cwd, output, script: 'server.js' });
+      await checkTour(t, server, { hasGrpc });
+      t.is(await server.text('/cached'), '1');
+      await until(async () => /FETCH/.test(await readBeside(server, 'cached').catch(() => '')));
+      t.is(await server.text('/cached'), '1');
+    },
+  );
 }

@@ -1,4 +1,4 @@
-/** Applications that Nitro, and Rollup below it, have bundled with balsa. */
+/** Tests applications that bundle balsa with Nitro, or directly with Rollup, which Nitro uses. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -18,7 +18,7 @@ for (const { title, settings, hasGrpc } of [
   { title: 'noExternals, without gRPC', settings: { noExternals: true }, hasGrpc: false },
   { title: 'externals.inline', settings: { externals: { inline: ['balsa'] } }, hasGrpc: true },
 ]) {
-  test.serial(`Nitro serves with ${title}`, async (t) => {
+  test.serial(`a Nitro application that bundles balsa works with ${title}`, async (t) => {
     const storage = { data: { driver: 'balsa/unstorage', dataDir: 'items' } };
     const config = { compatibilityDate: '2025-01-01', sourceMap: false, storage, ...settings };
     const all = { ...files, 'nitro.config.js': `export default ${JSON.stringify(config)};` };
@@ -33,7 +33,7 @@ for (const { title, settings, hasGrpc } of [
   });
 }
 
-/** These versions of the plugin crash at an alias of a missing package. */
+/** These versions of the plugin crash on an alias for a missing package. */
 for (const [version, options] of [
   [15, '{}'],
   [16, "{ exportConditions: ['node'] }"],
@@ -41,7 +41,7 @@ for (const [version, options] of [
   [16, "{ exportConditions: ['node'], mainFields: ['main'] }"],
 ]) {
   test.serial(
-    `Rollup builds without gRPC, with node-resolve ${version} and ${options}`,
+    `a Rollup bundle works without gRPC, using node-resolve ${version} and ${options}`,
     async (t) => {
       const config = `import { nodeResolve } from 'node-resolve-${version}';
     const plugins = [nodeResolve(${options})];

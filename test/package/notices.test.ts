@@ -1,4 +1,4 @@
-/** What the package contains of other packages, and their licences. */
+/** Tests that the package includes the licenses of the third-party code that it bundles. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname, join } from 'node:path';
@@ -17,7 +17,9 @@ const notices: {
 
 const scripts = filesIn(join(root, 'lib')).filter((path) => /\.c?js$/.test(path));
 
-/** The build asks the metafile. This asks the script, so the two check each other. */
+/**
+ * Finds packages from the script itself, as a cross-check of the build, which uses the metafile.
+ */
 function packagesIn(script: string): string[] {
   const names = sourcesOf(script).flatMap(
     (source) => /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? [],
@@ -32,7 +34,7 @@ function licenceOf(name: string): string {
     .trimEnd();
 }
 
-test('each file has the whole licence of each package in it, and so has the list', (t) => {
+test('each script, and THIRD-PARTY-NOTICES.txt, has the full license of every package that it bundles', (t) => {
   const list = read('lib/THIRD-PARTY-NOTICES.txt');
 
   t.true(scripts.flatMap(packagesIn).includes('comlink'));
@@ -46,7 +48,7 @@ test('each file has the whole licence of each package in it, and so has the list
   t.regex(read('lib/workers/replica-bundle.js'), /Copyright 20\d\d Google/);
 });
 
-test('a script shows the licences of the threads and pages that it embeds', (t) => {
+test('a script includes the licenses of the worker threads and web pages that it embeds', (t) => {
   const shown = new Set<string>();
 
   for (const script of scripts) {
@@ -60,14 +62,14 @@ test('a script shows the licences of the threads and pages that it embeds', (t) 
   t.deepEqual([...shown].sort(), ['comlink.cjs', 'comlink.js', 'uplot.cjs', 'uplot.js']);
 });
 
-test('outside the threads and the pages, the only bundled package is jsonc-parser', (t) => {
+test('apart from worker threads and web pages, the only bundled package is jsonc-parser', (t) => {
   const others = scripts.filter((path) => !/^workers\/(?:replica|gateway)-/.test(path));
 
   t.true(others.includes('src/index.cjs'));
   t.deepEqual([...new Set(others.flatMap(packagesIn))], ['jsonc-parser']);
 });
 
-test('a page that users save has the licences of what it embeds', (t) => {
+test('an HTML page that users save includes the licenses of the code that it embeds', (t) => {
   const content = { title: 'saved', data: null };
   const own = read('LICENSE').trimEnd();
 
@@ -79,7 +81,7 @@ test('a page that users save has the licences of what it embeds', (t) => {
   }
 });
 
-test('the build finds packages inside packages, and none whose code was left out', (t) => {
+test('the build finds nested packages, and ignores packages whose code is not in the bundle', (t) => {
   const inputs = {
     'dist/src/index.js': { bytesInOutput: 1 },
     'node_modules/a/x.js': { bytesInOutput: 1 },
@@ -94,7 +96,7 @@ test('the build finds packages inside packages, and none whose code was left out
   ]);
 });
 
-test('the build copies a NOTICE, and stops at a licence that it cannot ship', (t) => {
+test('the build copies a NOTICE file, and fails for a license that is missing or would break its comment', (t) => {
   const comment = (files: Record<string, string>): string =>
     notices.noticeComment([emptyProject(t, { 'package.json': '{ "name": "a" }', ...files })]);
 

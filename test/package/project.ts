@@ -1,4 +1,4 @@
-/** A project of a user, outside the checkout, with balsa in it. */
+/** Creates user projects outside the checkout, with balsa installed in them. */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -36,18 +36,19 @@ export interface Printed {
 /** The text of each file by its name. */
 export type ProjectFiles = Readonly<Record<string, string>>;
 
-/** Otherwise Next.js reports each build to its makers. */
+/** Disables Next.js telemetry. */
 const quiet = { NEXT_TELEMETRY_DISABLED: '1' } as const;
 
-/** Runs a program. Its error has all that it printed, because compilers complain on stdout. */
+/** Runs a program. Its error includes all output, because compilers print errors on stdout. */
 export async function run(cwd: string, program: string, ...words: string[]): Promise<Printed> {
   const isNpm = program === 'npm' || program === 'sh';
   const certificates = isNpm ? process.env['BALSA_NPM_CERTS'] : '';
-  // A script of npm passes on its settings, and among them the folder of the checkout.
+  // npm scripts export their settings, including the checkout's path, as environment variables.
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^npm_(?:config_local_prefix|package_|lifecycle_)/.test(name),
   );
-  // Jest and tsx leave caches in the temporary folder. That of a project goes with it.
+  // Jest and tsx leave caches in the temporary directory, so use one that is deleted with the
+  // project.
   const own = basename(cwd) === 'my app' ? { TMPDIR: dirname(cwd) } : {};
   const env = {
     ...Object.fromEntries(inherited),
@@ -63,14 +64,14 @@ export async function run(cwd: string, program: string, ...words: string[]): Pro
   }
 }
 
-/** The paths of all files in a folder, from that folder. */
+/** Returns the relative paths of all files in a folder. */
 export function filesIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name).slice(join(folder, '/').length));
 }
 
-/** A project without packages. Its path has a space, as the paths of users do. */
+/** Creates a project without packages. Its path contains a space, as users' paths may. */
 export function emptyProject(t: Lifetime, files: ProjectFiles = {}): string {
   const cwd = join(directoryOf(t), 'my app');
   const all = { 'package.json': '{ "type": "module", "private": true }', ...files };
@@ -85,7 +86,7 @@ function checksumOf(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** Changes with each build, and with each edit of a document, which needs no build. */
+/** Changes with each build, and when a document is edited, which needs no build. */
 function packageStamp(): string {
   const names = ['package.json', 'README.md', 'LICENSE', ...manifest.files];
   const paths = names
@@ -112,8 +113,8 @@ async function addBalsa(cwd: string): Promise<string> {
 }
 
 /**
- * Copies a folder, with hard links if the disk allows. So replace a file, and never write into it.
- * Through a symbolic link to the folder, a tool would find the packages of the checkout.
+ * Copies a folder, using hard links if possible, so tests must replace files instead of writing to
+ * them. A symbolic link would not do, because tools would find the checkout's packages through it.
  */
 async function mirror(from: string, to: string): Promise<void> {
   await mkdir(to, { recursive: true });
@@ -127,7 +128,7 @@ async function mirror(from: string, to: string): Promise<void> {
   await Promise.all(copies);
 }
 
-/** A folder of test/projects/: packages of others, with a lock file. */
+/** A folder in test/projects/ that lists third-party packages and has a lock file. */
 export type LockedProject =
   | 'engines'
   | 'frameworks'
@@ -140,7 +141,7 @@ export type LockedProject =
   | 'suites'
   | 'tools';
 
-/** Gives a project the packages of a locked one. Only its first use needs the registry. */
+/** Installs a locked project's packages into `cwd`. Only the first use needs the registry. */
 export async function addPackages(cwd: string, project: LockedProject): Promise<void> {
   const source = join(root, 'test/projects', project);
   const names = ['package.json', 'package-lock.json'];
@@ -153,13 +154,13 @@ export async function addPackages(cwd: string, project: LockedProject): Promise<
   await mirror(join(cache, 'node_modules'), join(cwd, 'node_modules'));
 }
 
-/** A project with the package, its commands and copies of its locked dependencies. */
+/** Creates a project with the package, its executables and copies of its locked dependencies. */
 export async function installed(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
   const folder = await addBalsa(cwd);
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
   for (const [path, { dev }] of Object.entries<{ dev?: boolean }>(packages)) {
-    // The lock also has the binaries of other platforms.
+    // The lock file also lists the binaries for other platforms.
     if (path === '' || dev || !existsSync(join(root, path))) continue;
     cpSync(join(root, path), join(folder, path), { recursive: true });
   }
@@ -170,7 +171,7 @@ export async function installed(t: Lifetime, files?: ProjectFiles): Promise<stri
   return cwd;
 }
 
-/** The same without commands, and the declared dependencies are links into the checkout. */
+/** Like `installed`, but without executables, and with dependencies linked from the checkout. */
 export async function unpacked(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
   await addBalsa(cwd);
@@ -178,7 +179,7 @@ export async function unpacked(t: Lifetime, files?: ProjectFiles): Promise<strin
   return cwd;
 }
 
-/** Gives a project a package of the checkout. */
+/** Links one of the checkout's packages into a project. */
 export function link(cwd: string, name: string): void {
   const path = join(cwd, 'node_modules', name);
   mkdirSync(dirname(path), { recursive: true });

@@ -1,4 +1,7 @@
-/** The entry `balsa/queue`, as the package has it. It shares no file with the library. */
+/**
+ * Tests the `balsa/queue` entry point in the built package, which shares no file with the main
+ * library.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { soak, test } from '../support/soak.js';
@@ -31,8 +34,10 @@ for (const [own, other] of [
   ['import', 'require'],
   ['require', 'import'],
 ] as const) {
-  soak(`a queue by ${own} works on a store by ${other}, live and in virtual time`, async (t) => {
-    const app = `const require = (await import('node:module')).createRequire(import.meta.url);
+  soak(
+    `a queue loaded by ${own} works on a store loaded by ${other}, in real and in virtual time`,
+    async (t) => {
+      const app = `const require = (await import('node:module')).createRequire(import.meta.url);
       const { openQueue } = ${loaders[own]}('balsa/queue');
       const { openStore, RaftError } = ${loaders[other]}('balsa');
       const { simulate } = ${loaders[other]}('balsa/test');
@@ -47,16 +52,22 @@ for (const [own, other] of [
         found = await sim.run('app', tryQueue);
       });
       console.log(found);`;
-    const cwd = await unpacked(t, { 'app.js': app });
+      const cwd = await unpacked(t, { 'app.js': app });
 
-    // Like Jest, Node.js cannot require an ES module with this flag.
-    const printed = await run(cwd, process.execPath, '--no-experimental-require-module', 'app.js');
+      // Like Jest, Node.js cannot require an ES module with this flag.
+      const printed = await run(
+        cwd,
+        process.execPath,
+        '--no-experimental-require-module',
+        'app.js',
+      );
 
-    t.deepEqual(printed, { stdout: '2 1 true\n2 1 true\n', stderr: '' });
-  });
+      t.deepEqual(printed, { stdout: '2 1 true\n2 1 true\n', stderr: '' });
+    },
+  );
 }
 
-test('the queue contains no store, and the library no queue', (t) => {
+test("the queue bundle contains no store code, and the main bundle does not contain the queue's cron parser", (t) => {
   const read = (name: string): string => readFileSync(join(root, `lib/src/${name}`), 'utf8');
 
   for (const extension of ['js', 'cjs']) {

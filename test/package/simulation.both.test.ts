@@ -1,4 +1,7 @@
-/** `balsa/test` by import and by require, beside the main entry of either kind. */
+/**
+ * Tests `balsa/test` when it is loaded by `import` or `require`, together with the main entry point
+ * in either format.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { directoryOf } from '../support/directory.js';
@@ -16,7 +19,7 @@ async function evaluate(code: string): Promise<string> {
 }
 
 for (const load of loads) {
-  test(`${load}('balsa/test') fails with the RaftError of both kinds, and writes its page @slow`, async (t) => {
+  test(`errors from ${load}('balsa/test') are instances of RaftError in both formats, and an HTML report is written @slow`, async (t) => {
     const page = join(directoryOf(t), 'failure.html');
 
     const printed = await evaluate(`
@@ -33,8 +36,10 @@ for (const load of loads) {
     t.true(readFileSync(page, 'utf8').includes(script.slice(0, 200)));
   });
 
-  soak(`both kinds connect to the test cluster of ${load}('balsa/test')`, async (t) => {
-    const printed = await evaluate(`
+  soak(
+    `CommonJS and ES module clients can both connect to a test cluster from ${load}('balsa/test')`,
+    async (t) => {
+      const printed = await evaluate(`
       const { createTestCluster } = ${load}('balsa/test');
       const cluster = await createTestCluster({ requestTimeoutMs: 120_000 });
       await cluster.set('k', 'served');
@@ -44,8 +49,9 @@ for (const load of loads) {
       }
       await cluster.close();`);
 
-    t.is(printed, 'served\nserved\n');
-  });
+      t.is(printed, 'served\nserved\n');
+    },
+  );
 }
 
 test('the main entry point loads none of the testing tools', (t) => {

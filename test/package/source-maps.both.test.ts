@@ -1,4 +1,4 @@
-/** Stack traces of the installed package lead to its sources. */
+/** Tests that stack traces from the installed package point to its TypeScript sources. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { soak, test } from '../support/soak.js';
@@ -24,7 +24,7 @@ const files = {
     ({ apply: () => new Error().stack, query() {}, snapshot: () => [], restore() {} });`,
 };
 
-/** The text of the line of the source that the first frame in balsa names. */
+/** Returns the source line of the first stack frame in balsa. */
 function firstLineOf(stack: string): string {
   const [, path, line] = /node_modules\/balsa\/(\S+):(\d+):\d+/.exec(stack) ?? [];
   if (!path?.endsWith('.ts')) return stack;
@@ -59,7 +59,7 @@ soak(
   },
 );
 
-test('each ES module and thread names its map, which names files of the repository', (t) => {
+test('each ES module and worker bundle refers to a source map whose sources exist in the repository', (t) => {
   const lib = join(root, 'lib');
   const scripts = filesIn(lib).filter((path) => /\.c?js$/.test(path));
 
@@ -78,7 +78,7 @@ test('each ES module and thread names its map, which names files of the reposito
   }
 });
 
-test('the scripts can be read without their maps', (t) => {
+test('the built scripts are not minified, so they are readable without source maps', (t) => {
   const lib = join(root, 'lib');
 
   for (const script of filesIn(lib).filter((path) => /\.c?js$/.test(path))) {

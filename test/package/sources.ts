@@ -1,11 +1,11 @@
-/** Which source files a script of the package is made of. */
+/** Finds the source files from which a script in the package was built. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './project.js';
 
 /**
- * By the path of the script in lib/. A script without a source map names each source in a comment.
- * If it was made of a chunk, that has the comments (`build/shared-code.js`).
+ * Returns the sources of a script under lib/. A script without a source map names them in comments.
+ * If it was built from a chunk, the comments are in that chunk (see `build/shared-code.js`).
  */
 export function sourcesOf(script: string): string[] {
   const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');

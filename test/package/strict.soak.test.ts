@@ -1,4 +1,7 @@
-/** What a program in strict TypeScript writes: the examples of the pages, and stores of its own. */
+/**
+ * Tests that the manual's examples, typed stores and custom store implementations compile in strict
+ * TypeScript.
+ */
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -93,7 +96,7 @@ const ambient = `
   declare const createCluster: typeof import('balsa').createCluster;
 `;
 
-test('the examples in TypeScript, typed values and a custom BasicStore compile under strict', async (t) => {
+test("the manual's TypeScript examples, typed values and a custom BasicStore compile under strict", async (t) => {
   const examples = pages
     .filter(({ path }) => !path.startsWith('docs/reference/'))
     .flatMap((page) => {
@@ -116,7 +119,7 @@ test('the examples in TypeScript, typed values and a custom BasicStore compile u
   t.true(examples.length >= 5);
 });
 
-/** What the examples of the reference leave to the program, with the types that it would have. */
+/** Declares the variables that the reference's examples assume, with realistic types. */
 const given = `
   declare const store: import('balsa').Store, cluster: import('balsa').Cluster;
   declare const tx: import('balsa').Transaction;
@@ -163,7 +166,7 @@ const ledger = `
   });
 `;
 
-test('every example of the reference compiles under strict, as it is printed', async (t) => {
+test('every example in the API reference compiles under strict, exactly as printed', async (t) => {
   const files: Record<string, string> = { 'given.d.ts': given, 'ledger.ts': ledger };
   for (const { file, entry } of outline) {
     const page = pages.find(({ path }) => path === `docs/reference/${file}`) as Page;
@@ -180,7 +183,7 @@ test('every example of the reference compiles under strict, as it is printed', a
   t.is(Object.keys(files).length, all.length + 2);
 });
 
-test('a machine gives its types to its client, and untyped programs and mocks compile', async (t) => {
+test("a state machine's types carry over to its client, and untyped programs and mocks also compile", async (t) => {
   await t.notThrowsAsync(compile(t, machinePrograms));
 });
 

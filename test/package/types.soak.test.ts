@@ -1,10 +1,10 @@
-/** The types of the installed package, in each kind of project. */
+/** Tests the installed package's type declarations with each TypeScript module setting. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { addPackages, filesIn, installed, link, root, run, unpacked } from './project.js';
 
-/** A call that must not compile shows that an entry is not `any`. */
+/** The `@ts-expect-error` lines prove that the entry points are not typed as `any`. */
 const program = `
   import { type Cluster, createCluster, type Store } from 'balsa';
   import { Supervisor } from 'balsa/actor';

@@ -1,4 +1,7 @@
-/** The name balsa on npm belongs to another project. No text may send a user there. */
+/**
+ * Tests that no documentation or message tells users to install `balsa` from npm, where that name
+ * belongs to another project.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -9,13 +12,16 @@ const installs =
   /\b(?:npm|pnpm|yarn|bun)\s+(?:-\S+\s+)*(?:i|install|add)\s+(?:-\S+\s+)*balsa\b(?!@https:)/;
 const downloads = /\b(?:npx|bunx|pnpx|dlx|npm\s+exec)\s+(?:-\S*\s+)*balsa\b/;
 
-/** A page may use npx from the line that says where. Code may not: it prints anywhere. */
+/**
+ * A page may use npx after it says "project that has balsa". Code may not, because its output can
+ * appear anywhere.
+ */
 function isMisleading(path: string, text: string): boolean {
   const said = path.endsWith('.md') ? text.search(/^.*project\s+that\s+has\s+balsa/m) : -1;
   return installs.test(text) || downloads.test(said === -1 ? text : text.slice(0, said));
 }
 
-test('no page, help or message installs balsa from npm, or runs npx where it is missing', (t) => {
+test('no page, help text or message installs balsa from npm, or uses npx where balsa may not be installed', (t) => {
   const files = readSources(new URL('../../../', import.meta.url), /\.(?:md|ts|js|html|json|chi)$/);
 
   const misleading = files.filter(
@@ -29,7 +35,7 @@ test('no page, help or message installs balsa from npm, or runs npx where it is 
   );
 });
 
-test('the rule knows the ways to install and to run a package', (t) => {
+test('the check recognizes the common commands that install or run a package', (t) => {
   for (const text of ['npm install balsa', 'npm i -D balsa', 'yarn add balsa@1', 'npx -y balsa']) {
     t.true(isMisleading('a.md', text), text);
   }
@@ -39,7 +45,7 @@ test('the rule knows the ways to install and to run a package', (t) => {
   t.false(isMisleading('a.md', 'npm install ./balsa-1.0.0.tgz'));
 });
 
-test('the docs name the archive of this version, and package.json names no address', (t) => {
+test("the docs refer to this version's archive, and package.json contains no URL", (t) => {
   const pages = readSources(new URL('../../../', import.meta.url), /\.md$/);
 
   const archives = pages.flatMap(({ text }) => text.match(/\/balsa-[\d.]+tgz/g) ?? []);

@@ -1,11 +1,11 @@
-/** An earlier release, built from the history of git. */
+/** Builds an earlier release from the git history. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { root } from '../package/project.js';
 
-/** Returns its folder, which is removed when this process ends. */
+/** Builds a commit, and returns its directory, which is removed when this process exits. */
 export function buildRelease(commit: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'balsa-release-'));
   process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));

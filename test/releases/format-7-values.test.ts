@@ -1,4 +1,7 @@
-/** What the values of data format 8 must not change for the processes and logs of format 7. */
+/**
+ * Tests that the value encodings that data format 8 added (its "new tags") never reach a format 7
+ * host, and don't change how format 7 logs are replayed.
+ */
 import test from 'ava';
 import { codecs } from '../../src/api/codec.js';
 import { BalsaLevel } from '../../src/features/adapters/level/index.js';
@@ -19,7 +22,7 @@ const bytes = Buffer.of(0xff, 0);
 const plain = Uint8Array.of(0xff, 0);
 const isNew = (value: unknown): boolean => isFormat8Tag(codecs.balsa.encode(value)[0]);
 
-test('the records of the features and of idempotency keys have no new tag', async (t) => {
+test('the internal records of the cache, queue, adapters and idempotency keys use no format 8 tag', async (t) => {
   await using store = await openStore({ threads: 0, size: 1 });
   const cache = openCache(store, 'c', { bytesMax: 2 ** 24 });
   await cache.set('small', bytes);
@@ -41,11 +44,11 @@ test('the records of the features and of idempotency keys have no new tag', asyn
 });
 
 // A new command needs a check in the client, like that of values in `client/batches/host-values.ts`.
-test('a host of format 7 knows every command that a client can send', (t) => {
+test('a format 7 host supports every command that a client can send', (t) => {
   t.is(lastOpOf(7), Math.max(...Object.values(op)));
 });
 
-test('an old host gets no value with a new tag, and the other calls of the tick succeed', async (t) => {
+test('a value with a format 8 tag is rejected for a format 7 host, while other calls in the batch succeed', async (t) => {
   await using cluster = await ready({ hostFormat: () => 7 });
   const { client } = cluster;
   const codeOf = (call: Promise<unknown>) =>
@@ -72,7 +75,7 @@ test('an old host gets no value with a new tag, and the other calls of the tick 
   t.deepEqual(await reading, ['swapped', undefined, undefined]);
 });
 
-test('entries of format 7 have the results that they had in that release', (t) => {
+test('format 7 log entries replay with the results that they had in that release', (t) => {
   const results = [bytes, Object.defineProperty({ a: 1 }, 'toJSON', { value: () => 0 })];
   const machine = { apply: (at: number) => results[at], snapshot: () => bytes };
   const commands = [

@@ -1,6 +1,6 @@
 /**
- * An upgrade or an import is interrupted at every change of a simulated disk: by a kill, by a loss
- * of power, or by a full disk. The next start finds one whole state on all nodes.
+ * Tests an upgrade or import that is interrupted after each change to a simulated disk, by a kill,
+ * a power loss or a full disk. The next start must find the same complete state on all nodes.
  */
 import { dirname } from 'node:path';
 import { Prng } from '../../src/base/prng.js';
@@ -49,7 +49,7 @@ interface State {
   readonly digest: string;
 }
 
-/** By the bytes of snapshot and log: most cuts lead to the same ones. */
+/** Caches states by snapshot and log contents, because most interruptions leave the same bytes. */
 const knownStates = new Map<string, State>();
 
 /** The state of a node after all of its log. */
@@ -78,7 +78,7 @@ function applied({ snapshot, entries }: NodeContents): State {
   return { keys: Object.fromEntries(machine.entries()), digest: machine.digest() };
 }
 
-/** What is left after each change that `action` makes. With `all`, only the process has ended. */
+/** Yields the disk after a crash at each change that `action` makes. `all` means no power loss. */
 function* cutsDuring(disk: SimulatedDisk, action: () => void): Generator<SimulatedDisk> {
   const states = [disk.clone()];
   disk.onChange = () => states.push(disk.clone());
@@ -123,14 +123,14 @@ function failing(
 const killed = '015d181-killed';
 const expected = expectedOf(killed);
 
-soak('an upgrade that is cut off at any change is finished by the next start', (t) => {
+soak('an upgrade that is interrupted at any disk change is completed by the next start', (t) => {
   const disk = diskWith(killed);
   let cuts = 0;
 
   for (const left of cutsDuring(disk, () => open(disk))) {
     cuts += 1;
     for (const path of paths) verifyLog(path, left);
-    // No node has new files while the earlier release would run another one.
+    // No node may commit the upgrade while the earlier release could still run another node.
     const identities = paths.map((path) => readIdentity(left, path));
     const isCommitted = identities.some((identity) => identity?.formerClusterId !== undefined);
     t.false(isCommitted && identities.some((identity) => identity?.format === 1));
@@ -144,7 +144,7 @@ soak('an upgrade that is cut off at any change is finished by the next start', (
 });
 
 sized(
-  'after any cut, two nodes finish the upgrade, and the third never serves another state @slow',
+  'after any interruption, two nodes can complete the upgrade, and the third never serves a different state @slow',
   (t) => {
     const disk = diskWith(killed);
     let count = 0;
@@ -161,7 +161,7 @@ sized(
   },
 );
 
-test('a disk that fills up at any write loses nothing, and the upgrade finishes given space @slow', (t) => {
+test('an upgrade loses nothing if the disk fills up at any write, and completes once there is space @slow', (t) => {
   const original = diskWith(killed);
   const namesOn = (disk: FileSystem): string[][] => paths.map((path) => disk.list(path).sort());
   let failures = 0;
@@ -176,7 +176,7 @@ test('a disk that fills up at any write loses nothing, and the upgrade finishes 
       failures += 1;
     }
     isFull = left < 0;
-    // While it stages, it takes back what it wrote.
+    // A failure while staging the new files removes them again.
     if (capacity < 15) t.deepEqual(namesOn(disk), namesOn(original));
     t.deepEqual(open(disk), paths);
     for (const path of paths) t.deepEqual(stateOf(disk, path).keys, expected);
@@ -186,7 +186,7 @@ test('a disk that fills up at any write loses nothing, and the upgrade finishes 
 });
 
 soak(
-  'an import that is cut off at any change leaves the old state or the new one on all nodes',
+  'an import that is interrupted at any disk change leaves all nodes with either the old or the new state',
   (t) => {
     const old = expectedOf('015d181-imported');
     const disk = diskWith('015d181-imported');

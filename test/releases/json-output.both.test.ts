@@ -1,6 +1,6 @@
 /**
- * `--json` keeps its fields. json-fields.txt has a command, and below it the fields that a release
- * printed for it. A field is a number unless a type follows its name.
+ * Tests that the CLI's `--json` output keeps the fields of earlier releases. json-fields.txt lists
+ * each command, followed by its fields. A field is a number unless a type follows its name.
  */
 import { readFileSync } from 'node:fs';
 import { balsaHere } from '../cli/in-process.js';
@@ -22,7 +22,10 @@ function fieldsOf(value: unknown, path: string): string[] {
 
 type Parsed = ReturnType<typeof JSON.parse>;
 
-/** What the fields of a command mean: pairs of values that must be equal. */
+/**
+ * Checks the meaning of a command's fields. Each function returns pairs of values that must be
+ * equal.
+ */
 const meanings: Readonly<Record<string, (last: Parsed, all: Parsed[]) => unknown[][]>> = {
   'start --seconds': ({ event, lost, undead, acknowledged }, all) => [
     [
@@ -81,7 +84,7 @@ for (const block of readFileSync(list, 'utf8').trim().split(/\n\n/)) {
   const words = command.split(' ').slice(1);
   const register = /replay|reelection/.test(command) ? test.serial : soak;
   const run = command.includes('etcd') ? needing(hasEtcd, register) : register;
-  run(`${command} prints the fields of every release @slow`, async (t) => {
+  run(`${command} prints every field that json-fields.txt lists for it @slow`, async (t) => {
     const { exitCode, stdout, stderr } = await balsaHere(words);
 
     const complaints = stderr.replaceAll(/^(?:Measuring \d+ configurations|run \d+ of) .*\n/gm, '');

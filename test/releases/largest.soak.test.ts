@@ -1,4 +1,7 @@
-/** The largest call of each kind that has fitted in a release still fits. */
+/**
+ * Tests that size limits never shrink: the largest call of each kind that any release accepted, as
+ * recorded in `largest/sizes.json`, is still accepted.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
 import { calls } from './largest/calls.js';
@@ -20,8 +23,10 @@ async function check(t: ExecutionContext, url?: string): Promise<void> {
   t.deepEqual(refused, []);
 }
 
-test.serial('the largest calls of all releases fit in an embedded store', (t) => check(t));
+test.serial('an embedded store accepts the largest calls that any release has accepted', (t) =>
+  check(t),
+);
 
-withEtcd('the largest calls of all releases fit on etcd', async (t) =>
+withEtcd('a store on etcd accepts the largest calls that any release has accepted', async (t) =>
   check(t, urlOf(await etcd())),
 );

@@ -23,7 +23,7 @@ import {
 import { entryFiles } from '../../build/reference/types/library.js';
 import { docBefore } from '../../build/reference/types/syntax.js';
 
-/** Programs pass these on, and do not look inside. */
+/** Types that applications only pass on, and whose members are not public. */
 const opaque = ['ClientPort', 'GuestPort', 'Layout'];
 
 /** `listed`: the names that are known already. Their paths are followed into exported types. */
@@ -91,7 +91,7 @@ class TypeWalk {
     if (type.isUnionType()) {
       for (const part of type.getTypes()) visit(part);
     } else if (type.isTypeReference() && !isOwn(symbol)) {
-      // A promise, a list or a map stands for what it holds.
+      // For a promise, an array or a map, list the type of its contents.
       for (const part of checker.getTypeArguments(type)) visit(part);
     } else if (type.isObjectType() || type.isIntersectionType()) {
       for (const [step, member] of this.#membersOf(type, path)) {
@@ -124,7 +124,7 @@ class TypeWalk {
   }
 }
 
-/** The same for all uses of a generic type. */
+/** An identity that is the same for all uses of a generic type. */
 function identityOf(type: Type): TypeSymbol | Type {
   const symbol = type.getAliasSymbol() ?? type.getSymbol();
   return symbol !== undefined && isOwn(symbol) && !isAnonymous(symbol) ? symbol : type;

@@ -1,4 +1,7 @@
-/** Data of a later release is refused by name, and no byte of it changes. */
+/**
+ * Tests that data written by a later release is rejected with a specific error, and is left
+ * unchanged.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -8,16 +11,16 @@ import { withVersion } from '../../src/storage/wal/wal-segment.js';
 import { balsaHere } from '../cli/in-process.js';
 import { bytesIn, unpack } from './fixtures/stored.js';
 
-/** Each changes one file, whose name has this end. */
+/** By file extension, a function that makes such a file look like a later release's. */
 const newerFiles: Readonly<Record<string, (bytes: Buffer) => Uint8Array | string>> = {
   '.json': () => JSON.stringify({ format: dataFormat + 1, layout: 'unknown' }),
   '.wal': (bytes) => Buffer.concat([withVersion(bytes, dataFormat + 1), bytes.subarray(32)]),
-  // No flipped bit makes this number, so it counts without a checksum.
+  // A single flipped bit can't produce this version number, so it is trusted without a checksum.
   '.snapshot': (bytes) => bytes.fill(30, 8, 9),
 };
 
 for (const [end, change] of Object.entries(newerFiles)) {
-  test(`one newer ${end} file on one node is rejected by createCluster and every command`, async (t) => {
+  test(`a single ${end} file from a later release makes createCluster() and the CLI fail with RAFT_STORAGE_NEWER`, async (t) => {
     const { folder, dataDir, exported } = unpack(t, '015d181-closed');
     const [n1 = '', n2 = '', n3 = ''] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node));
     const file = join(n3, readdirSync(n3).find((name) => name.endsWith(end)) ?? '');
@@ -49,7 +52,7 @@ for (const [end, change] of Object.entries(newerFiles)) {
   });
 }
 
-test('a newer export is rejected, and no directory is created', async (t) => {
+test('an export from a later release fails with RAFT_SNAPSHOT_NEWER, and no directory is created', async (t) => {
   const { folder, dataDir, exported } = unpack(t, '015d181-closed');
   writeFileSync(exported, readFileSync(exported).fill(dataFormat + 1, 8, 9));
   const before = bytesIn(folder);
@@ -69,7 +72,7 @@ test('a newer export is rejected, and no directory is created', async (t) => {
   t.deepEqual(bytesIn(folder), before);
 });
 
-test('a flipped bit in the version of a segment is damage of one node', async (t) => {
+test("a flipped bit in a log segment's version is reported as corruption, not as a later release", async (t) => {
   const { dataDir } = unpack(t, '015d181-closed');
   const file = join(dataDir, 'n3', '0000000001.wal');
   writeFileSync(file, readFileSync(file).fill(1 ^ 8, 8, 9));

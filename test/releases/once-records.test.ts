@@ -1,4 +1,7 @@
-/** Records of `once` are the same bytes as in release 0.3.0, so each release finds its repeats. */
+/**
+ * Tests that idempotency records (the `once` option) have the same bytes as in release 0.3.0, so
+ * that every release recognizes a retry of another's write.
+ */
 import { readFileSync } from 'node:fs';
 import { mock } from 'node:test';
 import test from 'ava';
@@ -23,7 +26,7 @@ const calls = {
   transaction: (store, once) => store.transaction(() => 'paid', { once }),
 };
 
-test.serial('each write leaves the record that release 0.3.0 leaves', async (t) => {
+test.serial('each kind of write stores the same idempotency record as release 0.3.0', async (t) => {
   // The records contain revisions. With a clock before 2025, a new store counts them from 1.
   const now = mock.method(Date, 'now', () => 0);
   t.teardown(() => now.mock.restore());
@@ -36,7 +39,7 @@ test.serial('each write leaves the record that release 0.3.0 leaves', async (t) 
   }
 });
 
-test('the record of an atomic write that has failed in 0.3.0 leaves its key free', async (t) => {
+test('an idempotency key whose atomic write failed in 0.3.0 can be used again', async (t) => {
   await using store = await createCluster({ threads: 0 });
   const record = Buffer.from(records['atomic that fails'], 'base64');
   await store.setMany(['one', 'two'].map((name) => [recordKeyOf(name), record]));
@@ -47,7 +50,7 @@ test('the record of an atomic write that has failed in 0.3.0 leaves its key free
   t.is(await store.transaction((tx) => tx.get('z'), { once: 'two' }), 1);
 });
 
-test('the record that release 0.3.0 leaves for an atomic write answers a retry', async (t) => {
+test('a retry of an atomic write that 0.3.0 recorded returns the recorded result and writes nothing', async (t) => {
   await using store = await createCluster({ threads: 0 });
   await store.set(recordKeyOf('old'), Buffer.from(records.atomic, 'base64'));
 

@@ -1,4 +1,7 @@
-/** The public names outside the library: commands, flags, script commands, routes and metrics. */
+/**
+ * Lists the public names outside the library: CLI commands, flags, script commands, HTTP routes and
+ * metrics.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sections } from '../../benchmarks/report/sections.js';
@@ -31,7 +34,7 @@ export async function programNames(root: string): Promise<string[]> {
   ];
 }
 
-/** What the help of a command shows, and those of the commands below it. */
+/** Lists the names in the help of a command and of its subcommands. */
 async function commandNames(words: readonly string[]): Promise<string[]> {
   const { stdout: help } = await balsaHere([...words, '--help']);
   const command = ['balsa', ...words].join(' ');
@@ -53,7 +56,7 @@ function flagsIn(help: string, command: string): string[] {
   });
 }
 
-/** The two columns of a section of a help. */
+/** Returns the two columns of one section of a help text. */
 function rowsOf(help: string, title: string): { term: string; text: string }[] {
   const section = help.split(`\n${title}:\n`)[1]?.split('\n\n')[0];
   // The headings of the command groups are indented less than the rows.

@@ -1,4 +1,6 @@
-/** The commands for directories and exports, on the data of earlier releases. */
+/**
+ * Tests the `balsa log` and `balsa snapshot` commands on data that earlier releases have stored.
+ */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -18,7 +20,7 @@ const formats = [
 
 for (const [name, format, options] of formats) {
   test.serial(
-    `verify, inspect and export read format ${format}, and do not upgrade it`,
+    `log verify, log inspect and snapshot export read data format ${format} without upgrading it`,
     async (t) => {
       const { folder, dataDir, expected } = unpack(t, name);
       const before = bytesIn(dataDir);
@@ -37,7 +39,7 @@ for (const [name, format, options] of formats) {
   );
 
   test.serial(
-    `a node that is rebuilt from others of format ${format} has everything`,
+    `a node that is rebuilt from nodes in data format ${format} has all the data`,
     async (t) => {
       const { dataDir, expected } = unpack(t, name);
       const [n1 = '', n2 = '', n3 = ''] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node));
@@ -53,23 +55,26 @@ for (const [name, format, options] of formats) {
   );
 }
 
-test.serial('the export of a machine of format 1 has its snapshot, and says so', async (t) => {
-  const { folder, dataDir, expected } = unpack(t, '015d181-machine');
-  const file = join(folder, 'new.balsa');
+test.serial(
+  'exporting a format 1 state machine includes only its snapshot, and the output says so',
+  async (t) => {
+    const { folder, dataDir, expected } = unpack(t, '015d181-machine');
+    const file = join(folder, 'new.balsa');
 
-  const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--allow-stale'];
-  const { stdout } = await balsaHere(words);
+    const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--allow-stale'];
+    const { stdout } = await balsaHere(words);
 
-  const index = Number(
-    /up to log index (\d+) to .*\. Later writes are not included/.exec(stdout)?.[1],
-  );
-  const saved = (expected as [string, number][]).filter(([, at]) => at <= index);
-  t.true(saved.length > 0);
-  t.deepEqual(await contentsIn({ restoreFrom: file, stateMachine: listMachine }), saved);
-});
+    const index = Number(
+      /up to log index (\d+) to .*\. Later writes are not included/.exec(stdout)?.[1],
+    );
+    const saved = (expected as [string, number][]).filter(([, at]) => at <= index);
+    t.true(saved.length > 0);
+    t.deepEqual(await contentsIn({ restoreFrom: file, stateMachine: listMachine }), saved);
+  },
+);
 
 test.serial(
-  'import --replace gives a cluster the state of a file, and keeps its nodes',
+  "import --replace replaces a stopped cluster's state with a file, and keeps its node ids",
   async (t) => {
     const { folder, exported, expected } = unpack(t, '015d181-closed');
     const options = { dataDir: join(folder, 'own'), nodes: ['a', 'b'], threads: 0 };
@@ -88,7 +93,7 @@ test.serial(
 );
 
 test.serial(
-  'import --replace works on format 1, with a lost node, and on no cluster',
+  'import --replace works on a format 1 cluster with a lost node, and on a missing directory',
   async (t) => {
     const { folder, exported, expected } = unpack(t, '015d181-closed');
     const old = unpack(t, '015d181-imported').dataDir;

@@ -1,4 +1,7 @@
-/** What an earlier release has stored opens, whole. These tests use real files and real nodes. */
+/**
+ * Tests that the data directories and exports of earlier releases open with all their data, using
+ * real files and nodes. Each fixture in `stored/` is named after the commit that wrote it.
+ */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -28,12 +31,12 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   'f4595cf-machine-imported': machine,
 };
 
-/** Threads do not change how a file is read, so one directory and one export stand for all. */
+/** Threads don't affect how files are read, so only one directory and one export use them. */
 const onThreads = { directory: '015d181-killed', export: '015d181-machine' };
 
 for (const [name, options] of Object.entries(directories)) {
   test.serial(
-    `the directory ${name} opens whole, twice, and is alike on all nodes @slow`,
+    `the directory ${name} is upgraded, opens twice with all its data, and is the same on all nodes @slow`,
     async (t) => {
       const { dataDir, expected } = unpack(t, name);
 
@@ -44,7 +47,7 @@ for (const [name, options] of Object.entries(directories)) {
         t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
       }
 
-      // Earlier releases refuse any identity and any segment that says this.
+      // Earlier releases reject identity files and segments that have this format number.
       for (const [file, bytes] of bytesIn(dataDir)) {
         if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 8, file);
         else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 8, file);
@@ -55,7 +58,7 @@ for (const [name, options] of Object.entries(directories)) {
 }
 
 for (const name of ['015d181-machine', '8a61e6b-json', '30e91bd-refused', '93bf763-replayed']) {
-  soak(`the directory ${name} gets other members, and opens whole with them`, async (t) => {
+  soak(`the directory ${name} keeps all its data after its nodes are replaced`, async (t) => {
     const { dataDir, expected } = unpack(t, name);
     const options = { dataDir, size: 3, threads: 1, ...directories[name] };
     {
@@ -72,24 +75,27 @@ for (const name of ['015d181-machine', '8a61e6b-json', '30e91bd-refused', '93bf7
 }
 
 for (const name of ['30e91bd-refused', '93bf763-replayed']) {
-  soak(`a recovery and a rebuild of ${name} keep what its last release has shown`, async (t) => {
-    const [recovered, rebuilt] = [unpack(t, name), unpack(t, name)];
-    const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => join(rebuilt.dataDir, id));
-    for (const id of ['n1', 'n2']) rmSync(join(recovered.dataDir, id), { recursive: true });
+  soak(
+    `member recover and log rebuild preserve the data that the old release served from ${name}`,
+    async (t) => {
+      const [recovered, rebuilt] = [unpack(t, name), unpack(t, name)];
+      const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => join(rebuilt.dataDir, id));
+      for (const id of ['n1', 'n2']) rmSync(join(recovered.dataDir, id), { recursive: true });
 
-    await balsaHere(['member', 'recover', '--data-dir', recovered.dataDir, '--accept-data-loss']);
-    t.is((await balsaHere(['log', 'rebuild', n2, n1, n3])).exitCode, 0);
+      await balsaHere(['member', 'recover', '--data-dir', recovered.dataDir, '--accept-data-loss']);
+      t.is((await balsaHere(['log', 'rebuild', n2, n1, n3])).exitCode, 0);
 
-    for (const { dataDir, expected } of [recovered, rebuilt]) {
-      await using cluster = await createCluster({ dataDir, threads: 0 });
-      t.deepEqual(await contentsOf(cluster), expected);
-      await cluster.waitForConverged();
-    }
-  });
+      for (const { dataDir, expected } of [recovered, rebuilt]) {
+        await using cluster = await createCluster({ dataDir, threads: 0 });
+        t.deepEqual(await contentsOf(cluster), expected);
+        await cluster.waitForConverged();
+      }
+    },
+  );
 }
 
 soak(
-  'a single node in data format 2 is fully recovered, and one in format 1 is rejected',
+  'member recover restores a cluster from one node in data format 2, but rejects format 1',
   async (t) => {
     const [first, second] = ['015d181-closed', '8a61e6b-json'].map((name) => unpack(t, name));
     const recover = (dataDir: string): Promise<{ stderr: string }> => {
@@ -115,19 +121,22 @@ for (const name of [
   'f8e6013-deferred',
   'f4595cf-closed',
 ]) {
-  test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
-    const { exported, expected } = unpack(t, name);
-    const before = readFileSync(exported);
-    const options = { threads: name === onThreads.export ? 3 : 0, ...directories[name] };
+  test.serial(
+    `the export ${name} is restored with all its data, and the file is not modified`,
+    async (t) => {
+      const { exported, expected } = unpack(t, name);
+      const before = readFileSync(exported);
+      const options = { threads: name === onThreads.export ? 3 : 0, ...directories[name] };
 
-    await using cluster = await createCluster({ restoreFrom: exported, ...options });
+      await using cluster = await createCluster({ restoreFrom: exported, ...options });
 
-    t.deepEqual(await contentsOf(cluster), expected);
-    t.deepEqual(readFileSync(exported), before);
-  });
+      t.deepEqual(await contentsOf(cluster), expected);
+      t.deepEqual(readFileSync(exported), before);
+    },
+  );
 }
 
-test.serial('a cas finds the values that the first release has stored', async (t) => {
+test.serial('cas() matches values that the first release has stored', async (t) => {
   const { dataDir } = unpack(t, '015d181-closed');
   await using cluster = await createCluster({ dataDir, threads: 0 });
 
@@ -138,17 +147,20 @@ test.serial('a cas finds the values that the first release has stored', async (t
   t.is(await cluster.get('undefined 1'), 'was missing');
 });
 
-soak('a lost node does not hinder the upgrade, and stays down', async (t) => {
-  const { dataDir, expected } = unpack(t, '015d181-killed');
-  rmSync(join(dataDir, 'n2'), { recursive: true });
+soak(
+  "the upgrade succeeds if one node's directory is lost, and that node stays down",
+  async (t) => {
+    const { dataDir, expected } = unpack(t, '015d181-killed');
+    rmSync(join(dataDir, 'n2'), { recursive: true });
 
-  await using cluster = await createCluster({ dataDir });
+    await using cluster = await createCluster({ dataDir });
 
-  t.deepEqual(await contentsOf(cluster), expected);
-  await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_STORAGE_LOST' });
-});
+    t.deepEqual(await contentsOf(cluster), expected);
+    await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_STORAGE_LOST' });
+  },
+);
 
-soak('a node with a damaged log gets the upgraded log of the others', async (t) => {
+soak('a node with a damaged log recovers from the upgraded log of the others', async (t) => {
   const { dataDir, expected } = unpack(t, '015d181-killed');
   damageLog(join(dataDir, 'n3'));
 
@@ -158,24 +170,27 @@ soak('a node with a damaged log gets the upgraded log of the others', async (t) 
   t.deepEqual(await contentsOf(cluster), expected);
 });
 
-soak('a node that was away during the upgrade joins the running cluster', async (t) => {
-  const { folder, dataDir, expected } = unpack(t, '015d181-killed');
-  renameSync(join(dataDir, 'n1'), join(folder, 'away'));
-  await using cluster = await createCluster({ dataDir });
-  await cluster.set('new', 1);
+soak(
+  'a node whose directory was missing during the upgrade can rejoin the running cluster',
+  async (t) => {
+    const { folder, dataDir, expected } = unpack(t, '015d181-killed');
+    renameSync(join(dataDir, 'n1'), join(folder, 'away'));
+    await using cluster = await createCluster({ dataDir });
+    await cluster.set('new', 1);
 
-  rmSync(join(dataDir, 'n1'), { recursive: true });
-  renameSync(join(folder, 'away'), join(dataDir, 'n1'));
-  await cluster.restart('n1');
-  await cluster.waitForConverged();
-  await cluster.transferLeadership('n1');
+    rmSync(join(dataDir, 'n1'), { recursive: true });
+    renameSync(join(folder, 'away'), join(dataDir, 'n1'));
+    await cluster.restart('n1');
+    await cluster.waitForConverged();
+    await cluster.transferLeadership('n1');
 
-  t.deepEqual(await contentsOf(cluster), { ...expected, new: 1 });
-});
+    t.deepEqual(await contentsOf(cluster), { ...expected, new: 1 });
+  },
+);
 
 const refusals: readonly (readonly [string, string, ClusterOptions, string])[] = [
-  ['another codec', '015d181-closed', { codec: 'json' }, 'RAFT_INVALID_OPTION'],
-  ['other nodes', '015d181-closed', { size: 2 }, 'RAFT_INVALID_OPTION'],
+  ['a different codec', '015d181-closed', { codec: 'json' }, 'RAFT_INVALID_OPTION'],
+  ['a different size', '015d181-closed', { size: 2 }, 'RAFT_INVALID_OPTION'],
   ['no state machine', '015d181-machine', {}, 'RAFT_WRONG_MACHINE'],
   [
     'another state machine',
@@ -203,7 +218,7 @@ for (const [what, name, options, code] of refusals) {
   });
 }
 
-test.serial('without a majority of sound nodes nothing is upgraded', async (t) => {
+test.serial('nothing is upgraded if a majority of the nodes have damaged logs', async (t) => {
   const { dataDir } = unpack(t, '015d181-killed');
   for (const node of ['n2', 'n3']) damageLog(join(dataDir, node));
   const before = bytesIn(dataDir);
@@ -213,37 +228,43 @@ test.serial('without a majority of sound nodes nothing is upgraded', async (t) =
   t.deepEqual(bytesIn(dataDir), before);
 });
 
-soak('a directory that the first release holds is not upgraded until it lets go', async (t) => {
-  const { dataDir, expected } = unpack(t, '015d181-closed');
-  const lock = join(dataDir, 'n2', 'holder-7.lock');
-  writeFileSync(lock, JSON.stringify({ host: hostname(), pid: process.pid }));
-  const before = bytesIn(dataDir);
+soak(
+  'a directory that the first release has locked is upgraded only after the lock is released',
+  async (t) => {
+    const { dataDir, expected } = unpack(t, '015d181-closed');
+    const lock = join(dataDir, 'n2', 'holder-7.lock');
+    writeFileSync(lock, JSON.stringify({ host: hostname(), pid: process.pid }));
+    const before = bytesIn(dataDir);
 
-  await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
-  t.deepEqual(bytesIn(dataDir), before);
+    await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
+    t.deepEqual(bytesIn(dataDir), before);
 
-  writeFileSync(lock, '');
-  {
-    using _own = await lockDirectory(join(dataDir, 'n2'));
-    const next = readFileSync(join(dataDir, 'n2', 'holder-8.lock'), 'utf8');
-    t.like(JSON.parse(next), { host: hostname(), pid: process.pid });
-  }
-  await using cluster = await createCluster({ dataDir });
-  t.deepEqual(await contentsOf(cluster), expected);
-});
+    writeFileSync(lock, '');
+    {
+      using _own = await lockDirectory(join(dataDir, 'n2'));
+      const next = readFileSync(join(dataDir, 'n2', 'holder-8.lock'), 'utf8');
+      t.like(JSON.parse(next), { host: hostname(), pid: process.pid });
+    }
+    await using cluster = await createCluster({ dataDir });
+    t.deepEqual(await contentsOf(cluster), expected);
+  },
+);
 
-test.serial('the Buffers that 0.7.0 has stored read as before, and match a Buffer', async (t) => {
-  const { dataDir } = unpack(t, 'f4595cf-buffers');
-  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
-  const valuesOf = (bytes: Uint8Array) => ({
-    top: bytes,
-    plain: { list: [bytes] },
-    structured: new Map([[bytes, [bytes]]]),
-  });
-  const stored = valuesOf(Uint8Array.of(104, 105));
+test.serial(
+  'Buffers stored by 0.7.0 are still read as Uint8Arrays, and cas() matches them with a Buffer',
+  async (t) => {
+    const { dataDir } = unpack(t, 'f4595cf-buffers');
+    await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+    const valuesOf = (bytes: Uint8Array) => ({
+      top: bytes,
+      plain: { list: [bytes] },
+      structured: new Map([[bytes, [bytes]]]),
+    });
+    const stored = valuesOf(Uint8Array.of(104, 105));
 
-  t.deepEqual(await contentsOf(cluster), stored);
-  for (const [key, value] of Object.entries(valuesOf(Buffer.from('hi')))) {
-    t.true((await cluster.cas(key, value, 'swapped')).succeeded, key);
-  }
-});
+    t.deepEqual(await contentsOf(cluster), stored);
+    for (const [key, value] of Object.entries(valuesOf(Buffer.from('hi')))) {
+      t.true((await cluster.cas(key, value, 'swapped')).succeeded, key);
+    }
+  },
+);

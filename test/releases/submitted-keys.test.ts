@@ -1,4 +1,7 @@
-/** Release 0.5.0 has stored the idempotency keys of commands as sessions. */
+/**
+ * Tests that the idempotency keys of state machine commands still work if release 0.5.0 has stored
+ * them, which it did as sessions.
+ */
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
 import { listMachine, unpack } from './fixtures/stored.js';
@@ -6,7 +9,7 @@ import { listMachine, unpack } from './fixtures/stored.js';
 const sessionTtlMs = 365 * 86_400_000;
 const options = { size: 1, threads: 0, retry: true, stateMachine: listMachine, sessionTtlMs };
 
-test('a command that 0.5.0 has applied under a key is not applied again', async (t) => {
+test('a command that 0.5.0 applied with an idempotency key is not applied again', async (t) => {
   const { dataDir, expected } = unpack(t, 'f8e6013-submitted');
   await using cluster = await createCluster({ ...options, dataDir });
   const repeats = [];
@@ -28,7 +31,7 @@ test('a command that 0.5.0 has applied under a key is not applied again', async 
   t.like(await cluster.submit('new', { once: 'new' }), { result: 4 });
 });
 
-test('an export of 0.5.0 keeps the keys of its commands @slow', async (t) => {
+test('a restored 0.5.0 export keeps the idempotency keys of its commands @slow', async (t) => {
   const { exported } = unpack(t, 'f8e6013-submitted');
   await using cluster = await createCluster({ ...options, restoreFrom: exported });
 

@@ -21,7 +21,7 @@ test('every public name is listed in surface.txt @slow', async (t) => {
   t.deepEqual(unlisted, [], 'If these names are meant to be public for good: npm run surface');
 });
 
-test('adding new names keeps those that are gone in the list', (t) => {
+test('updating surface.txt adds new names, and never drops a name that is no longer public', (t) => {
   const difference = differenceOf(['c', 'gone'], ['new', 'c', 'new']);
 
   t.deepEqual(difference, { gone: ['gone'], unlisted: ['new'], merged: ['c', 'gone', 'new'] });

@@ -1,4 +1,7 @@
-/** One thread that uses the simulated etcd: its stores, their connections, and the network. */
+/**
+ * Simulates one client thread of the simulated etcd: its stores, their connections, and the
+ * network.
+ */
 import { EventEmitter } from 'node:events';
 import type { Prng } from '../../../src/base/prng.js';
 import type { Clock, Timer } from '../../../src/base/time/clock.js';
@@ -15,17 +18,17 @@ import type {
 } from '../../../src/etcd/transport/channel.js';
 import type { Exchange, Member, SimulatedEtcd } from './etcd.js';
 
-/** What a fault does to a message: it returns the ms that it is late, or `Infinity` to lose it. */
+/** A network fault. Returns a message's delay in milliseconds, or `Infinity` to drop it. */
 export type Hazard = (direction: 'request' | 'reply', method?: MethodName) => number;
 
 export interface ClientSetup {
-  /** That of its thread. It may stand still while that of etcd runs. */
+  /** The clock of the client's thread, which can be paused while etcd's clock runs. */
   readonly clock: Clock;
   readonly prng: Prng;
   readonly limits?: EtcdLimits;
   /** Default: all three. */
   readonly members?: readonly Member[];
-  /** The most time that a message takes without a fault. Default 0. */
+  /** The maximum latency of a message without a fault. Default 0. */
   readonly latencyMsMax?: number;
 }
 
@@ -68,12 +71,12 @@ export class SimulatedClient {
     };
   }
 
-  /** It connects with its first call. */
+  /** Creates a store that connects on its first call. */
   store(options?: EtcdOptions): EtcdStore {
     return new EtcdStore(this.environment, [...this.#members.keys()], resolveEtcdOptions(options));
   }
 
-  /** The same, once it has an answer, as `openStore` does. */
+  /** Creates a store and waits for its first response, as `openStore` does. */
   async open(options?: EtcdOptions): Promise<EtcdStore> {
     const store = this.store(options);
     await store.atomic().commit();
@@ -84,7 +87,7 @@ export class SimulatedClient {
     for (const channel of [...this.channels]) channel.break();
   }
 
-  /** The time that the next message takes. Most are quick. */
+  /** Picks the latency of the next message. Most are short. */
   delayMs(direction: 'request' | 'reply', method?: MethodName): number {
     const { prng, latencyMsMax = 0 } = this.#setup;
     let delayMs = latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
@@ -93,7 +96,7 @@ export class SimulatedClient {
   }
 }
 
-/** One direction of a call or a stream. It keeps its order, so after a loss nothing more comes. */
+/** One direction of a call or stream. Messages stay in order, so none arrives after a lost one. */
 class Pipe {
   readonly #clock: Clock;
   readonly #delayMs: () => number;
@@ -114,7 +117,7 @@ class Pipe {
   }
 }
 
-/** A call or a stream, as grpc-js gives it. What it has sent still arrives after its end. */
+/** Imitates a grpc-js call or stream. Messages already sent still arrive after it is closed. */
 class SimulatedStream extends EventEmitter {
   readonly #client: SimulatedClient;
   readonly #member: Member;
@@ -176,7 +179,7 @@ class SimulatedStream extends EventEmitter {
     this.abandon({ code: 1, details: 'Cancelled on client' });
   }
 
-  /** Nothing more is sent. The caller hears of it in a later turn. */
+  /** Stops sending, and notifies the caller asynchronously. */
   abandon(failure: object): void {
     this.#unsent &&= [];
     this.#leave();
@@ -239,7 +242,7 @@ class SimulatedChannel implements GrpcChannel {
     return stream;
   }
 
-  /** What is under way goes on. */
+  /** Calls in flight are not affected. */
   close(): void {
     this.#isClosed = true;
     this.#forgetIfDone();
@@ -261,7 +264,7 @@ class SimulatedChannel implements GrpcChannel {
     this.#member.connections.delete(this.break);
   }
 
-  /** As TCP does, it tries again each second. A member that hangs never finishes the handshake. */
+  /** Retries every second, like TCP. A hung member never completes the handshake. */
   #connect(): void {
     if (this.#connecting) return;
     const client = this.#client;

@@ -1,4 +1,7 @@
-/** The simulated etcd outside of `simulate`, for tests that move the time themselves. */
+/**
+ * Provides the simulated etcd outside of `simulate`, for tests that advance virtual time
+ * themselves.
+ */
 
 import { Prng } from '../../../src/base/prng.js';
 import { nextTurn, sleep } from '../../../src/base/time/clock.js';
@@ -7,7 +10,7 @@ import { untilSettled, VirtualTime } from '../../../src/lab/sim/virtual-time.js'
 import { type ClientSetup, SimulatedClient } from './client.js';
 import { SimulatedEtcd, type Weaknesses } from './etcd.js';
 
-/** A promise that is pending after so many timers has hung. */
+/** A promise that is still pending after this many timers is considered hung. */
 const stepsMax = 300_000;
 
 export class DrivenEtcd extends SimulatedEtcd {
@@ -20,13 +23,13 @@ export class DrivenEtcd extends SimulatedEtcd {
     this.#prng = prng;
   }
 
-  /** Another thread. Its messages take no time, unless `setup` says so. */
+  /** Creates a client. Its messages have no latency unless `setup` specifies one. */
   client(setup: Partial<ClientSetup> = {}, limits: Partial<EtcdLimits> = {}): SimulatedClient {
     const usual = { clock: this.clock, prng: this.#prng, limits: { ...etcdLimits, ...limits } };
     return new SimulatedClient(this, { ...usual, ...setup });
   }
 
-  /** Lets time pass until the work has settled, and settles as it does. */
+  /** Advances time until the promise settles, and returns its result. */
   async until<T>(work: Promise<T>): Promise<T> {
     let isOver = false;
     const end = (): void => {
@@ -34,7 +37,7 @@ export class DrivenEtcd extends SimulatedEtcd {
     };
     work.then(end, end);
     for (let steps = 0; ; steps += 1) {
-      // Now and then, the test runner gets a turn.
+      // Yield to the test runner occasionally.
       await (steps % 1_024 === 1_023 ? nextTurn() : untilSettled());
       if (isOver) return await work;
       if (steps === stepsMax || !this.clock.runNext()) throw new Error('the work never ends');

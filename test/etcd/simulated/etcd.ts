@@ -1,6 +1,6 @@
 /**
- * An etcd of three members under virtual time. It has no Raft: there is one true state, and a member
- * that is out of the cluster sees that state as it was. docs/internals/simulated-etcd.md says more.
+ * Simulates a three-member etcd in virtual time. It does not run Raft: there is one authoritative
+ * state, and a disconnected member sees an old version of it. See docs/internals/simulated-etcd.md.
  */
 
 import type { Prng } from '../../../src/base/prng.js';
@@ -12,13 +12,15 @@ import { type Applied, Keys, leaseNotFound, rangesOnly, refusal, validate } from
 import { electionMs, Leases } from './leases.js';
 import { ServedWatch } from './watch.js';
 
-/** The weak answers that only some versions of etcd give, or only by bad luck. */
+/** Misbehaviors that occur only in some etcd versions, or only with unlucky timing. */
 export interface Weaknesses {
   /** The chance that the list of a lease leaves out a key, as 3.4 and 3.5 do during each put. */
   unlistedShare: number;
   /** A read without values has no leases, as in 3.7. */
   hidesLeases: boolean;
-  /** A leader that wakes revokes the leases whose time is over by its own notes. */
+  /**
+   * A leader that resumes after a hang revokes the leases that have expired in its outdated state.
+   */
   revokesOnWake: boolean;
   /** A leader that wakes serves reads from its old state. */
   readsStaleOnWake: boolean;
@@ -34,7 +36,7 @@ export interface Exchange {
   fail(failure: unknown): void;
 }
 
-/** What a member believes. */
+/** One member's view of the cluster. */
 interface View extends Applied {
   readonly leader: Member | undefined;
   readonly term: number;
@@ -44,12 +46,12 @@ export class Member {
   readonly id: string;
   readonly address: string;
   outage: Outage | undefined;
-  /** Absent while it is in the cluster. */
+  /** The member's outage, or `undefined` while it is connected to the cluster. */
   view: View | undefined;
-  /** What it does when it wakes. */
+  /** The work that runs when the member resumes after a hang. */
   readonly overdue: (() => void)[] = [];
   readonly exchanges = new Set<Exchange>();
-  /** Each is called when its process ends. */
+  /** Callbacks that run when the member's process exits. */
   readonly connections = new Set<() => void>();
 
   constructor(id: string) {
@@ -71,17 +73,17 @@ export class SimulatedEtcd {
   readonly keys: Keys;
   readonly leases: Leases;
   readonly members = ['a1', 'a2', 'a3'].map((id) => new Member(id));
-  /** No fault reaches it. It always serves, and says that it leads. */
+  /** A member that is immune to faults. It always responds, and claims to be the leader. */
   readonly spared = new Member('ff');
   readonly weak: Weaknesses;
   leader: Member | undefined = this.members[0];
   term = 2;
-  /** Runs before each request. It may throw a failure, or return what stands in for the answer. */
+  /** Runs before each request. It may throw an error, or return a replacement response. */
   before: (method: MethodName, request) => object | undefined = () => undefined;
   readonly #prng: Prng;
   #alarms = 0;
   #isElecting = false;
-  /** Each is tried whenever something has changed, and is dropped once it returns true. */
+  /** Callbacks that run after every change, until they return true. */
   #waiting: (() => boolean)[] = [];
 
   constructor(clock: Clock, prng: Prng, weak: Partial<Weaknesses> = {}) {
@@ -94,7 +96,7 @@ export class SimulatedEtcd {
     this.leases = new Leases(clock, this.keys, (id) => this.revoke(id));
   }
 
-  /** A request has come to a member. */
+  /** Handles a request that has arrived at a member. */
   receive(member: Member, exchange: Exchange, request, byteLength: number): void {
     if (member.outage === 'down') return;
     if (member.outage === 'hung') {
@@ -132,7 +134,7 @@ export class SimulatedEtcd {
       const believesToLead = member.view?.leader === member;
       if (ranges?.every(({ serializable }) => serializable)) return serve();
       if (ranges && believesToLead && !member.outage && this.weak.readsStaleOnWake) return serve();
-      // Nobody else hears of this renewal.
+      // The other members don't learn of this renewal.
       if (method === 'leaseKeepAlive' && believesToLead) {
         return { id: request.id, ttl: this.leases.all.get(request.id)?.ttl ?? 0 };
       }
@@ -142,7 +144,7 @@ export class SimulatedEtcd {
 
   // ── faults ──
 
-  /** Takes a member out of the cluster, until the result is called. */
+  /** Takes a member out of the cluster until the returned function is called. */
   takeOut(member: Member, outage: Outage): () => void {
     if (member.view) return () => {};
     const hasLed = this.leader === member;
@@ -158,7 +160,7 @@ export class SimulatedEtcd {
       doubt[Symbol.dispose]();
       member.outage = undefined;
       for (const run of member.overdue.splice(0)) run();
-      // It takes a moment until it hears from the others.
+      // The member needs a moment to reconnect to the others.
       this.clock.setTimer(this.#prng.int(1, 150), () => {
         member.view = undefined;
         for (const watch of watchesOf(member)) watch.fallBehind();
@@ -171,7 +173,7 @@ export class SimulatedEtcd {
     };
   }
 
-  /** Nobody leads for a while. Then some member does, if a majority is left. */
+  /** Leaves the cluster without a leader for a while, and then elects one if a majority remains. */
   elect(takesMs = electionMs * (1 + this.#prng.next())): void {
     this.leader = undefined;
     this.leases.stop();
@@ -188,7 +190,7 @@ export class SimulatedEtcd {
     });
   }
 
-  /** Raises the alarm CORRUPT, until the result is called. */
+  /** Raises the CORRUPT alarm until the returned function is called. */
   corrupt(): () => void {
     this.#alarms += 1;
     this.leases.stop();
@@ -198,13 +200,13 @@ export class SimulatedEtcd {
     };
   }
 
-  /** Ends a lease, if it exists. */
+  /** Revokes a lease, if it exists. */
   revoke(id: string): void {
     if (this.leases.all.has(id)) this.leases.revoke(id);
     this.#changed();
   }
 
-  /** Another program writes. */
+  /** Applies a write as if it came from another application. */
   write(...success: Outgoing<'RequestOp'>[]): void {
     this.keys.txn(decode('TxnRequest', encode('TxnRequest', { success })));
     this.#changed();
@@ -221,7 +223,7 @@ export class SimulatedEtcd {
 
   // ── requests ──
 
-  /** Until an election has ended, members name the leader that they had. */
+  /** Until an election finishes, members report the previous leader. */
   #viewOf(member: Member): View {
     const { revision, compacted } = this.keys;
     const lost = this.#isElecting ? this.members.find(({ view }) => view?.leader) : undefined;
@@ -229,7 +231,7 @@ export class SimulatedEtcd {
     return member.view ?? { revision, compacted, leader, term: this.term };
   }
 
-  /** `find` returns nothing if the answer comes later. */
+  /** `find` returns `undefined` if the response is not ready yet. */
   #answer(member: Member, exchange: Exchange, find: () => object | undefined): void {
     try {
       const answer = find();
@@ -242,7 +244,7 @@ export class SimulatedEtcd {
     }
   }
 
-  /** A request that meets an election may be lost, or done long after its caller has left. */
+  /** A request during an election may be lost, or applied long after its caller has given up. */
   #throughLeader(member: Member, exchange: Exchange, request, serve: () => object): undefined {
     const { method } = exchange;
     const isServing = (): boolean => member === this.spared || (!!this.leader && !member.view);
@@ -330,7 +332,7 @@ function watchesOf({ exchanges }: Member): ServedWatch[] {
 /** A read or a write of keys, as a transaction. */
 function transactionOf(method: MethodName, request): Received<'TxnRequest'> | undefined {
   if (method === 'txn') return request;
-  // Only an end that was sent is a `Buffer`. To a read, one of no bytes means that there is none.
+  // `rangeEnd` is a `Buffer` only if it was sent. Reads treat an empty one as absent.
   if (method === 'range' && Buffer.isBuffer(request.rangeEnd) && request.rangeEnd.length === 0) {
     return transactionOf(method, { ...request, rangeEnd: Buffer.of(0) });
   }

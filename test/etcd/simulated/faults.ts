@@ -1,4 +1,4 @@
-/** What can go wrong with the simulated etcd, or between it and one client. */
+/** Defines the faults of the simulated etcd and of its network connection to one client. */
 import type { Prng } from '../../../src/base/prng.js';
 import type { Hazard, SimulatedClient } from './client.js';
 import type { Outage, SimulatedEtcd, Weaknesses } from './etcd.js';
@@ -7,13 +7,13 @@ export interface Victim {
   readonly etcd: SimulatedEtcd;
   readonly prng: Prng;
   readonly client: Pick<SimulatedClient, 'hazards' | 'breakConnections'>;
-  /** Stops the thread of the client, until the result is called. */
+  /** Pauses the client's thread until the returned function is called. */
   readonly pause: () => () => void;
   /** How long the fault will last. */
   readonly forMs: number;
 }
 
-/** Begins a fault. Returns what heals it, if it lasts. */
+/** Starts a fault. If the fault persists, returns a function that heals it. */
 type Fault = (victim: Victim) => (() => void) | undefined;
 
 const hazard =
@@ -40,7 +40,7 @@ const late = (hit: string): Fault =>
         : 0;
   });
 
-/** Mostly it hits the leader. */
+/** An outage of one member, usually the leader. */
 const outage =
   (kind: Outage): Fault =>
   ({ etcd, prng }) =>
@@ -74,12 +74,12 @@ export const faults = {
 
 export type FaultName = keyof typeof faults;
 
-/** No seed of a general search gets stale reads: no client can tell them from fresh ones. */
+/** Picks random weaknesses, except stale reads, which no client could detect. */
 export function drawWeaknesses(prng: Prng): Weaknesses {
   const unlistedShare = prng.pick([0, 0.5, 1]);
   const hidesLeases = prng.chance(1 / 3);
   return {
-    // No version has both: the list is right from 3.6 on.
+    // No version has both weaknesses, because key lists are correct since 3.6.
     unlistedShare: hidesLeases ? 0 : unlistedShare,
     hidesLeases,
     revokesOnWake: prng.chance(1 / 2),

@@ -1,4 +1,4 @@
-/** One seed of a generated program (test/generated/) on the simulated etcd. */
+/** Runs one seed of a generated program (test/generated/) on the simulated etcd. */
 
 import { Prng } from '../../../src/base/prng.js';
 import type { EtcdOptions } from '../../../src/etcd/options.js';

@@ -1,4 +1,4 @@
-/** The keys of an etcd with their history, and the requests that read and change them. */
+/** Stores the keys of the simulated etcd with their history, and executes requests on them. */
 
 import type { Prng } from '../../../src/base/prng.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
@@ -24,7 +24,7 @@ const absent = { createRevision: 0, modRevision: 0, version: 0, value: none, lea
 const compared = ['version', 'createRevision', 'modRevision', 'value', 'lease'] as const;
 const sorted = ['key', 'version', 'createRevision', 'modRevision', 'value'] as const;
 
-/** What etcd itself answers, with a status of gRPC. */
+/** Creates an error response as etcd sends it, with a gRPC status code. */
 export function refusal(code: number, text: string): { code: number; details: string } {
   return { code, details: `etcdserver: ${text}` };
 }
@@ -46,10 +46,10 @@ export class Keys implements Applied {
   /** The keys of each lease that exists. */
   readonly attached = new Map<string, Set<string>>();
   readonly #histories = new Map<string, Event[]>();
-  /** Of all keys that have ever existed, in order. */
+  /** The sorted names of all keys that have ever existed. */
   readonly #names: string[] = [];
   readonly #prng: Prng;
-  /** Of the write under way. */
+  /** The events of the write in progress. */
   #events: Event[] = [];
 
   constructor(prng: Prng) {
@@ -211,7 +211,7 @@ function orderOf(a: Uint8Array | number | string, b: typeof a): number {
   return typeof a === 'number' ? a - (b as number) : Buffer.compare(a, b as Uint8Array);
 }
 
-/** What etcd refuses before it looks at any key. */
+/** Throws for the requests that etcd rejects before it reads any key. */
 export function validate(txn: Txn): void {
   checkSizes(txn, 128);
   for (const operations of [txn.success, txn.failure]) writesOf(operations);

@@ -1,8 +1,8 @@
-/** The leases of an etcd. Only the leader knows when they end. */
+/** Tracks the leases of the simulated etcd. As in etcd, only the leader knows when they expire. */
 import type { Clock, Timer } from '../../../src/base/time/clock.js';
 import { type Keys, leaseNotFound, refusal } from './keys.js';
 
-/** The leader looks for expired leases so often, and ends at most so many each time. */
+/** How often the leader checks for expired leases, and how many it revokes per check. */
 const lookMs = 500;
 const revokesMax = 500;
 export const electionMs = 1_000;
@@ -10,7 +10,7 @@ export const electionMs = 1_000;
 export class Leases {
   /** `ttl` is in seconds. */
   readonly all = new Map<string, { readonly ttl: number; endMs: number }>();
-  /** Expired leases of other programs, which end before ours. */
+  /** The number of other applications' expired leases, which are revoked before ours. */
   backlog = 0;
   readonly #clock: Clock;
   readonly #keys: Keys;
@@ -35,7 +35,7 @@ export class Leases {
     return { id, ttl: this.renew(id) };
   }
 
-  /** Returns its seconds, or 0 if it is gone. */
+  /** Renews a lease. Returns its TTL in seconds, or 0 if it no longer exists. */
   renew(id: string, extraMs = 0): number {
     const lease = this.all.get(id);
     if (lease === undefined) return 0;
@@ -44,12 +44,12 @@ export class Leases {
     return lease.ttl;
   }
 
-  /** Whether its time is over. It takes keys until it is revoked, but no renewal. */
+  /** Whether a lease has expired. Until it is revoked, it accepts keys but no renewals. */
   isExpired(id: string): boolean {
     return this.all.get(id)?.endMs <= this.#clock.nowMs();
   }
 
-  /** -1 if it is gone, or has been expired for a second. */
+  /** Returns the remaining TTL, or -1 if the lease is revoked or has been expired for a second. */
   secondsLeft(id: string): number {
     const lease = this.all.get(id);
     return lease ? Math.trunc((lease.endMs - this.#clock.nowMs()) / 1_000) || 0 : -1;
@@ -60,7 +60,7 @@ export class Leases {
     this.#keys.revoke(id);
   }
 
-  /** No lease ends until `resume`. */
+  /** Suspends expiry until `resume` is called. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -70,7 +70,7 @@ export class Leases {
     this.#lookAfter(0);
   }
 
-  /** A new leader gives each lease its full time again. */
+  /** Resets every lease to its full TTL, as a new leader does. */
   restart(): void {
     for (const id of this.all.keys()) this.renew(id, electionMs);
   }

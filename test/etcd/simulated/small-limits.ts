@@ -1,4 +1,4 @@
-/** The tiny values that a seed may give to the bounds of a store on etcd. */
+/** Lists the very small values that a seed may choose for the internal limits of an etcd store. */
 import type { EtcdLimits } from '../../../src/etcd/limits.js';
 import type { SmallValues } from '../../support/small-limits.js';
 

@@ -1,4 +1,4 @@
-/** The simulated etcd within a seed of `simulate({ faults: 'none', size: 1 })`. */
+/** Sets up the simulated etcd inside one run of `simulate({ faults: 'none', size: 1 })`. */
 
 import { Prng } from '../../../src/base/prng.js';
 import { type Clock, sleep } from '../../../src/base/time/clock.js';
@@ -15,33 +15,33 @@ import { SimulatedEtcd, type Weaknesses } from './etcd.js';
 import { drawWeaknesses, type FaultName, faults } from './faults.js';
 import { smallEtcdLimits } from './small-limits.js';
 
-/** What the seed would draw otherwise. */
+/** Settings that override the seed's random choices. */
 export interface EtcdPlan {
   readonly weak?: Partial<Weaknesses>;
   readonly limits?: Partial<EtcdLimits>;
-  /** Those that `hurt` chooses from. */
+  /** The faults that `hurt` chooses from. */
   readonly faults?: readonly FaultName[];
 }
 
 export interface EtcdStage extends Stage {
   readonly etcd: SimulatedEtcd;
-  /** The test's own. No fault is aimed at it, and its calls wait. */
+  /** A store for the test itself. No fault targets it, and its calls retry. */
   readonly store: EtcdStore;
-  /** The faults that have begun, in words. */
+  /** Descriptions of the faults that have started. */
   readonly hurts: string[];
-  /** As `sim.run`. The runs of one name share a store, until it crashes or is closed. */
+  /** Like `sim.run`. Runs with the same name share a store until it crashes or is closed. */
   run<T>(name: string, work: (store: EtcdStore) => T | PromiseLike<T>): Promise<T>;
-  /** Begins a fault of etcd or of this client. Resolves when it has ended. */
+  /** Injects a fault into etcd or this client, and resolves when the fault has healed. */
   hurt(name: string, fault?: FaultName, forMs?: number): Promise<void>;
   crash(name: string): void;
 }
 
 const dayMs = 86_400_000;
 const lengthsMs = [30, 300, 1_500, 4_000, 8_000, 20_000, 70_000];
-/** After a fault, etcd may need an election, and its lost requests their timeout. */
+/** The time for an election after a fault, and for lost requests to time out. */
 const recoveryMs = 2_500;
 
-/** `options` are those of the stores of `run`. */
+/** `options` applies to the stores that `run` opens. */
 export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = {}): EtcdStage {
   const prng = new Prng(sim.seed).fork('etcd');
   const clock = clockOfThread();

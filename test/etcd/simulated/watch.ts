@@ -1,11 +1,11 @@
-/** One watch in a member of etcd. */
+/** Simulates the server side of one watch on an etcd member. */
 
 import type { Clock, Timer } from '../../../src/base/time/clock.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
 import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
 import { type Applied, isIn, type Keys } from './keys.js';
 
-/** A watch that is behind is served so often, and gets so many revisions each time. */
+/** How often a lagging watch is served, and how many revisions it receives each time. */
 const catchUpMs = 100;
 const batchRevisions = 1_000;
 const progressMs = 600_000;
@@ -21,7 +21,7 @@ export class ServedWatch implements Disposable {
   readonly #create: Received<'WatchCreateRequest'>;
   readonly #parts: WatchParts;
   #next: number;
-  /** Set while it is behind. */
+  /** Set while the watch is lagging. */
   #catchUp: Timer | undefined;
   #progress: Timer | undefined;
   #isIdle = true;
@@ -36,12 +36,12 @@ export class ServedWatch implements Disposable {
     if (create.progressNotify) this.#planProgress();
   }
 
-  /** The member has applied more. */
+  /** Called when the member has applied new revisions. */
   advance(): void {
     if (this.#catchUp === undefined) this.#sendEvents();
   }
 
-  /** From now on it gets its events from the history, which may be compacted meanwhile. */
+  /** Makes the watch read its events from the history, which may be compacted in the meantime. */
   fallBehind(): void {
     const { clock, applied, send } = this.#parts;
     this.#catchUp ??= clock.setTimer(catchUpMs - (clock.nowMs() % catchUpMs), () => {

@@ -1,4 +1,7 @@
-/** The adapters for Keyv and unstorage with `bytesMax`. */
+/**
+ * Tests the Keyv and unstorage adapters with the `bytesMax` option, which stores their entries in a
+ * size-limited cache.
+ */
 import { Keyv } from 'keyv';
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
@@ -20,7 +23,7 @@ const bytesMax = 2 ** 23;
 const options = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const refused = { code: 'RAFT_INVALID_OPTION' };
 
-/** The cache hashes the second, and the store would not. */
+/** The last key is long enough for the cache to hash it, although the store would accept it. */
 const keys = [...oddKeys.filter(Boolean), 'y'.repeat(200), 'y'.repeat(201)];
 
 function keyvOn(store: Store, bound: number | undefined, more: object = {}): Keyv {
@@ -90,42 +93,45 @@ onEachStore('with bytesMax, an entry expires after its TTL @slow', async (t, sto
   t.deepEqual([await driver.getKeys(), await adapter.delete('ends')], [['stays'], false]);
 });
 
-onEachStore('no entry is stale after bytesMax is given or taken away @slow', async (t, store) => {
-  const deployments = [
-    (bound?: number) => keyvOn(store, bound),
-    (bound?: number) => {
-      const { getItem, setItem, removeItem, clear } = balsaDriver({
-        store,
-        namespace: 'default',
-        bytesMax: bound,
-      });
-      const get = async (key: string) => (await getItem(key)) ?? undefined;
-      return { get, set: setItem, delete: removeItem, clear };
-    },
-  ];
+onEachStore(
+  'adding or removing bytesMax between deployments never makes a stale entry reappear @slow',
+  async (t, store) => {
+    const deployments = [
+      (bound?: number) => keyvOn(store, bound),
+      (bound?: number) => {
+        const { getItem, setItem, removeItem, clear } = balsaDriver({
+          store,
+          namespace: 'default',
+          bytesMax: bound,
+        });
+        const get = async (key: string) => (await getItem(key)) ?? undefined;
+        return { get, set: setItem, delete: removeItem, clear };
+      },
+    ];
 
-  for (const deploy of deployments) {
-    const read = (bound?: number) =>
-      Promise.all(['set', 'deleted', 'kept'].map((key) => deploy(bound).get(key)));
-    const [first, second] = [deploy(), deploy(bytesMax)];
-    for (const key of ['set', 'deleted', 'kept']) await first.set(key, 'first');
-    await Promise.all([second.set('set', 'second'), second.delete('deleted')]);
-    t.deepEqual(await read(bytesMax), ['second', undefined, undefined]);
-    t.deepEqual(await read(), [undefined, undefined, 'first']);
+    for (const deploy of deployments) {
+      const read = (bound?: number) =>
+        Promise.all(['set', 'deleted', 'kept'].map((key) => deploy(bound).get(key)));
+      const [first, second] = [deploy(), deploy(bytesMax)];
+      for (const key of ['set', 'deleted', 'kept']) await first.set(key, 'first');
+      await Promise.all([second.set('set', 'second'), second.delete('deleted')]);
+      t.deepEqual(await read(bytesMax), ['second', undefined, undefined]);
+      t.deepEqual(await read(), [undefined, undefined, 'first']);
 
-    await deploy().delete('set');
-    t.deepEqual([await deploy(bytesMax).get('set'), await store.count()], [undefined, 1]);
+      await deploy().delete('set');
+      t.deepEqual([await deploy(bytesMax).get('set'), await store.count()], [undefined, 1]);
 
-    for (const clearing of [first, second]) {
-      await Promise.all([first.set('plain', 'v'), second.set('cached', 'v')]);
-      await clearing.clear();
-      // A report of hits may write the state of the cache again.
-      const left = (await listOf(store.keys())).filter((key) => !key.endsWith('/state'));
-      t.deepEqual(left, []);
+      for (const clearing of [first, second]) {
+        await Promise.all([first.set('plain', 'v'), second.set('cached', 'v')]);
+        await clearing.clear();
+        // Reporting cache hits may recreate the cache's state key.
+        const left = (await listOf(store.keys())).filter((key) => !key.endsWith('/state'));
+        t.deepEqual(left, []);
+      }
+      await store.delete({ prefix: '' });
     }
-    await store.delete({ prefix: '' });
-  }
-});
+  },
+);
 
 test.serial(
   'two adapters share one size limit, and a watch receives the evictions @slow',
@@ -175,7 +181,7 @@ test.serial('an invalid bytesMax is rejected immediately', (t) => {
   t.throws(() => new KeyvStore(store, { bytesMax, namespace: 'pages' }), refused);
 });
 
-soak('each namespace of each adapter has its own cache', async (t) => {
+soak('with bytesMax, each namespace of each adapter has a separate cache', async (t) => {
   await using store = await openStore(options);
   const long = ['a', 'b'].map((end) => '/'.repeat(127) + end);
   const namespaces = [...nestedNamespaces, ...long];
@@ -196,19 +202,22 @@ soak('each namespace of each adapter has its own cache', async (t) => {
   }
 });
 
-soak('two Keyv on one adapter with bytesMax use the caches of their namespaces', async (t) => {
-  await using store = await openStore(options);
-  const adapter = new KeyvStore(store, { bytesMax });
-  const shared = ['a', 'b'].map((namespace) => new Keyv(adapter, { namespace }));
+soak(
+  "two Keyv instances that share an adapter with bytesMax each use their own namespace's cache",
+  async (t) => {
+    await using store = await openStore(options);
+    const adapter = new KeyvStore(store, { bytesMax });
+    const shared = ['a', 'b'].map((namespace) => new Keyv(adapter, { namespace }));
 
-  for (const keyv of shared) await keyv.set('k', keyv.namespace);
+    for (const keyv of shared) await keyv.set('k', keyv.namespace);
 
-  for (const namespace of ['a', 'b']) {
-    t.is(await keyvOn(store, bytesMax, { namespace }).get('k'), namespace);
-  }
-});
+    for (const namespace of ['a', 'b']) {
+      t.is(await keyvOn(store, bytesMax, { namespace }).get('k'), namespace);
+    }
+  },
+);
 
-soak('an item that has lost a chunk is not listed', async (t) => {
+soak('a large item that has lost one of its chunks is treated as missing', async (t) => {
   await using store = await openStore(options);
   const driver = balsaDriver({ store, namespace: 'default', bytesMax });
   await Promise.all([driver.setItem('large', 'x'.repeat(600_000)), driver.setItem('small', 'x')]);

@@ -1,4 +1,4 @@
-/** Each asynchronous method of the adapters and of the queue, with a call of it. */
+/** Lists every asynchronous method of the adapters and the queue, with a sample call of each. */
 import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
 import { SessionStore } from '../../../src/features/adapters/express-session.js';
 import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.js';
@@ -9,9 +9,9 @@ import { listQueues, openQueue, queuePrometheus } from '../../../src/features/qu
 
 export interface Subject {
   open(store, timeoutMs?: unknown): unknown;
-  /** By the name of the method. `bounds` are the options of a call of a queue. */
+  /** A sample call for each method name. `bounds` holds the timeout or signal of a queue call. */
   readonly calls: Record<string, (subject, bounds?) => Promise<unknown>>;
-  /** The methods that never wait for an answer of the store. */
+  /** The methods that never wait for a response from the store. */
   readonly others: readonly string[];
 }
 
@@ -171,7 +171,7 @@ export async function endingOf(name: string, call: () => Promise<unknown>): Prom
   return { name, error, tookMs: performance.now() - beganMs };
 }
 
-/** Makes all calls of all adapters at once. */
+/** Calls every method of every adapter concurrently. */
 export function callAdapters(store, timeoutMs: number | undefined): Promise<Ending[]> {
   const endings = Object.entries(adapters).flatMap(([adapter, { open, calls }]) => {
     const subject = open(store, timeoutMs);
@@ -182,7 +182,7 @@ export function callAdapters(store, timeoutMs: number | undefined): Promise<Endi
   return Promise.all(endings);
 }
 
-/** The same for a queue. */
+/** Calls every method of a queue concurrently. */
 export function callQueue(store, bounds: object): Promise<Ending[]> {
   const jobs = queue.open(store);
   return Promise.all([
@@ -193,7 +193,7 @@ export function callQueue(store, bounds: object): Promise<Ending[]> {
   ]);
 }
 
-/** The names of the calls that have not failed with a timeout that has an outcome. */
+/** Returns the names of the calls that did not fail with a timeout error that has an outcome. */
 export function notTimedOut(endings: readonly Ending[]): string[] {
   return endings
     .filter(({ error }) => error?.code !== 'RAFT_TIMEOUT' || !error.details?.outcome)

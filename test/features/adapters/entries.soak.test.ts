@@ -1,10 +1,13 @@
-/** The entries of the adapters, as the package has them. */
+/**
+ * Tests the adapters' entry points in the built package: loading them, mixing CommonJS and ES
+ * modules, their size, and their types.
+ */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { link, root, run, unpacked } from '../../package/project.js';
 
-/** The class of each entry, and the package that the entry loads. */
+/** Each entry point, its main export, and the peer dependency that it loads. */
 const entries = [
   ['express-rate-limit', 'RateLimitStore', undefined],
   ['express-session', 'SessionStore', 'express-session'],
@@ -22,7 +25,7 @@ function evaluate(cwd: string, code: string) {
   return run(cwd, process.execPath, ...flags, '-e', head + code);
 }
 
-test('balsa loads without the frameworks, and an adapter names the one that it lacks', async (t) => {
+test("balsa loads without any framework installed, and an adapter's error names its missing dependency", async (t) => {
   const cwd = await unpacked(t);
 
   for (const load of ['require', 'await import']) {
@@ -54,7 +57,7 @@ test('a socket.io-adapter that is too old is rejected with an error that names i
   }
 });
 
-test('an adapter of one kind of module works on a store of the other', async (t) => {
+test('an adapter loaded with require() works on a store loaded with import, and vice versa', async (t) => {
   const names = JSON.stringify(entries);
   const { stdout } = await evaluate(
     root,
@@ -86,7 +89,7 @@ test('an adapter of one kind of module works on a store of the other', async (t)
   t.is(stdout, 'true\n'.repeat(22));
 });
 
-test('no adapter contains the library', (t) => {
+test("each adapter's bundle is small, and so does not include a copy of the library", (t) => {
   // The first two contain the cache.
   const bytesMax = { keyv: 275_000, unstorage: 275_000, 'socket.io': 120_000 };
   for (const [entry] of entries) {
@@ -97,7 +100,7 @@ test('no adapter contains the library', (t) => {
   }
 });
 
-/** A line that must not compile shows that a type is not `any`. */
+/** The `@ts-expect-error` lines prove that the types are not `any`. */
 const program = `
   import { openStore } from 'balsa';
   import { RateLimitStore } from 'balsa/express-rate-limit';
@@ -126,7 +129,7 @@ const program = `
   new RateLimitStore(1), new SessionStore(1), new KeyvStore(1);
 `;
 
-test('the frameworks accept the types of the adapters', async (t) => {
+test('the adapters type-check against the types of their frameworks', async (t) => {
   const cwd = await unpacked(t, { 'app.cts': program, 'app.mts': program });
   const frameworks = [
     'abstract-level',

@@ -1,4 +1,7 @@
-/** The store for express-rate-limit. Several of them on one store stand for several processes. */
+/**
+ * Tests `RateLimitStore`, the adapter for express-rate-limit. Several instances on one store
+ * represent several processes.
+ */
 import { once } from 'node:events';
 import test from 'ava';
 import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
@@ -23,17 +26,20 @@ function limiterOn(store: Store, windowMs = hourMs, namespace = 'default'): Rate
 
 const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
 
-onEachStore('a flood gets each number once, and one resetTime', async (t, store) => {
-  const limiters = upTo(4).map(() => limiterOn(store));
-  const numbers = upTo(times(2_000, 70_000));
+onEachStore(
+  'concurrent increments each get a distinct count, and all get the same resetTime',
+  async (t, store) => {
+    const limiters = upTo(4).map(() => limiterOn(store));
+    const numbers = upTo(times(2_000, 70_000));
 
-  const hits = await Promise.all(numbers.map((at) => limiters[at % 4].increment('ann')));
+    const hits = await Promise.all(numbers.map((at) => limiters[at % 4].increment('ann')));
 
-  const totals = hits.map(({ totalHits }) => totalHits).sort((a, b) => a - b);
-  t.true(totals.every((total, at) => total === at + 1));
-  t.is(new Set(hits.map(({ resetTime }) => resetTime.getTime())).size, 1);
-  t.is((await limiters[0].get('ann'))?.totalHits, numbers.length);
-});
+    const totals = hits.map(({ totalHits }) => totalHits).sort((a, b) => a - b);
+    t.true(totals.every((total, at) => total === at + 1));
+    t.is(new Set(hits.map(({ resetTime }) => resetTime.getTime())).size, 1);
+    t.is((await limiters[0].get('ann'))?.totalHits, numbers.length);
+  },
+);
 
 onEachStore(
   'a window starts with its first request, and expires with millisecond precision',
@@ -53,86 +59,101 @@ onEachStore(
   },
 );
 
-onEachStore('decrement stops at 0, and writes nothing after the window', async (t, store) => {
-  const pass = freezeWallClock(t);
-  const [one, other] = [limiterOn(store), limiterOn(store)];
-  await Promise.all(upTo(3).map(() => one.increment('ann')));
+onEachStore(
+  'decrement() stops at 0, and writes nothing once the window has expired',
+  async (t, store) => {
+    const pass = freezeWallClock(t);
+    const [one, other] = [limiterOn(store), limiterOn(store)];
+    await Promise.all(upTo(3).map(() => one.increment('ann')));
 
-  await one.decrement('ann');
-  t.is((await one.get('ann'))?.totalHits, 2);
-  await Promise.all(upTo(9).flatMap(() => [one.decrement('ann'), other.decrement('ann')]));
-  await one.increment('ann');
-  t.is((await one.get('ann'))?.totalHits, 1);
+    await one.decrement('ann');
+    t.is((await one.get('ann'))?.totalHits, 2);
+    await Promise.all(upTo(9).flatMap(() => [one.decrement('ann'), other.decrement('ann')]));
+    await one.increment('ann');
+    t.is((await one.get('ann'))?.totalHits, 1);
 
-  pass(hourMs);
-  const before = await store.atomic().commit();
-  await Promise.all([one.decrement('ann'), one.decrement('unknown')]);
-  t.is((await store.atomic().commit()).revision, before.revision);
-});
+    pass(hourMs);
+    const before = await store.atomic().commit();
+    await Promise.all([one.decrement('ann'), one.decrement('unknown')]);
+    t.is((await store.atomic().commit()).revision, before.revision);
+  },
+);
 
-onEachStore('any key has its own count, which resetKey clears', async (t, store) => {
-  const limiter = limiterOn(store);
-  const keys = [...oddKeys, 7, undefined];
-  const count = async () => {
-    const hits = await Promise.all(keys.map((key) => limiter.increment(key)));
-    return hits.map(({ totalHits }) => totalHits);
-  };
+onEachStore(
+  'every key, however unusual, has a separate count, which resetKey() clears',
+  async (t, store) => {
+    const limiter = limiterOn(store);
+    const keys = [...oddKeys, 7, undefined];
+    const count = async () => {
+      const hits = await Promise.all(keys.map((key) => limiter.increment(key)));
+      return hits.map(({ totalHits }) => totalHits);
+    };
 
-  t.deepEqual(await count(), new Array(keys.length).fill(1));
-  await limiter.resetKey('');
-  t.deepEqual(await count(), [1, ...new Array(keys.length - 1).fill(2)]);
-});
+    t.deepEqual(await count(), new Array(keys.length).fill(1));
+    await limiter.resetKey('');
+    t.deepEqual(await count(), [1, ...new Array(keys.length - 1).fill(2)]);
+  },
+);
 
-onEachStore('another namespace or windowMs counts apart, also for resetAll', async (t, store) => {
-  const limiters = [
-    ...nestedNamespaces.map((namespace) => limiterOn(store, hourMs, namespace)),
-    ...[10 * hourMs, hourMs + 0.5, 2 ** 40, Infinity].map((ms) => limiterOn(store, ms, 'a')),
-  ];
-  for (const limiter of limiters) {
-    const { totalHits, resetTime } = await limiter.increment('ann');
-    t.true(totalHits === 1 && resetTime.getTime() > Date.now());
-  }
+onEachStore(
+  'limiters with a different namespace or windowMs count separately, and resetAll() affects only one',
+  async (t, store) => {
+    const limiters = [
+      ...nestedNamespaces.map((namespace) => limiterOn(store, hourMs, namespace)),
+      ...[10 * hourMs, hourMs + 0.5, 2 ** 40, Infinity].map((ms) => limiterOn(store, ms, 'a')),
+    ];
+    for (const limiter of limiters) {
+      const { totalHits, resetTime } = await limiter.increment('ann');
+      t.true(totalHits === 1 && resetTime.getTime() > Date.now());
+    }
 
-  for (const limiter of limiters) {
-    t.is((await limiter.get('ann'))?.totalHits, 1);
-    await limiter.resetAll();
-    t.is(await limiter.get('ann'), undefined);
-  }
-});
+    for (const limiter of limiters) {
+      t.is((await limiter.get('ann'))?.totalHits, 1);
+      await limiter.resetAll();
+      t.is(await limiter.get('ann'), undefined);
+    }
+  },
+);
 
-test.serial('without a windowMs above 0, each call says so', async (t) => {
-  await using store = await createCluster({ threads: 0 });
-  const limiter = new RateLimitStore(store);
-  const code = 'RAFT_INVALID_OPTION';
+test.serial(
+  'init() rejects an invalid windowMs, and every call fails until a valid one is set',
+  async (t) => {
+    await using store = await createCluster({ threads: 0 });
+    const limiter = new RateLimitStore(store);
+    const code = 'RAFT_INVALID_OPTION';
 
-  for (const windowMs of [0, -1, Number.NaN, '60']) {
-    t.throws(() => limiter.init({ windowMs }), { code, message: /^windowMs/ });
-  }
-  for (const method of ['increment', 'decrement', 'get', 'resetKey', 'resetAll']) {
-    await t.throwsAsync(limiter[method]('ann'), { code, message: /not initialized.*'windowMs'/ });
-  }
-});
+    for (const windowMs of [0, -1, Number.NaN, '60']) {
+      t.throws(() => limiter.init({ windowMs }), { code, message: /^windowMs/ });
+    }
+    for (const method of ['increment', 'decrement', 'get', 'resetKey', 'resetAll']) {
+      await t.throwsAsync(limiter[method]('ann'), { code, message: /not initialized.*'windowMs'/ });
+    }
+  },
+);
 
-soak('three processes open one window, and get each number once', async (t) => {
-  const dataDir = directoryOf(t);
-  await using first = await startCounter(dataDir);
-  await using second = await startCounter(dataDir);
-  await using third = await startCounter(dataDir);
+soak(
+  'three processes share one window, and each of their requests gets a distinct count',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using first = await startCounter(dataDir);
+    await using second = await startCounter(dataDir);
+    await using third = await startCounter(dataDir);
 
-  const answers = [first, second, third].map(async (child) => {
-    child.send(200);
-    return (await once(child, 'message'))[0];
-  });
-  const hits = (await Promise.all(answers)).flat();
+    const answers = [first, second, third].map(async (child) => {
+      child.send(200);
+      return (await once(child, 'message'))[0];
+    });
+    const hits = (await Promise.all(answers)).flat();
 
-  t.deepEqual(
-    hits.map(({ totalHits }) => totalHits).sort((a, b) => a - b),
-    upTo(600),
-  );
-  t.is(new Set(hits.map(({ resetTime }) => resetTime)).size, 1);
-});
+    t.deepEqual(
+      hits.map(({ totalHits }) => totalHits).sort((a, b) => a - b),
+      upTo(600),
+    );
+    t.is(new Set(hits.map(({ resetTime }) => resetTime)).size, 1);
+  },
+);
 
-soak('no request is lost or counted twice while leaders die', async (t) => {
+soak('no request is lost or counted twice while leaders crash', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
   const totals: number[] = [];
   let isOver = false;
@@ -172,9 +193,12 @@ soak('many expired windows leave no key behind, even with late decrements', asyn
   await emptied(store);
 });
 
-onEachStore('objects without a text of their own do not share a counter', async (t, store) => {
-  const limiter = limiterOn(store, 60_000);
+onEachStore(
+  "an object without a custom toString() is rejected as a key, so such objects can't share a counter",
+  async (t, store) => {
+    const limiter = limiterOn(store, 60_000);
 
-  await t.throwsAsync(limiter.increment({ id: 7 }), { code: 'RAFT_INVALID_OPTION' });
-  t.like(await limiter.increment({ toString: () => '7' }), { totalHits: 1 });
-});
+    await t.throwsAsync(limiter.increment({ id: 7 }), { code: 'RAFT_INVALID_OPTION' });
+    t.like(await limiter.increment({ toString: () => '7' }), { totalHits: 1 });
+  },
+);

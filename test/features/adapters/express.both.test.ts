@@ -1,4 +1,6 @@
-/** A real Express application with sessions and a rate limit, twice on one store. */
+/**
+ * Tests sessions and rate limits in real Express applications, usually two that share one store.
+ */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
@@ -15,7 +17,7 @@ const hourMs = 3_600_000;
 let opening: Promise<Store> | undefined;
 test.after.always(async () => await (await opening)?.close());
 
-/** The first test opens it. ava runs no hook if `--match` selects no test of this file. */
+/** Opens the shared store on first use, because AVA runs no hooks if `--match` skips this file. */
 function storeOfFile(): Promise<Store> {
   opening ??= openStore({ threads: 0, requestTimeoutMs: 60_000 });
   return opening;
@@ -28,7 +30,7 @@ async function serve(t: ExecutionContext, app: Express): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** `/slow` answers when the test lets it. */
+/** Starts an application with sessions. Its `/slow` route responds only when the test allows it. */
 async function shop(t: ExecutionContext, store: Store | Promise<Store> = storeOfFile()) {
   const sessions = new SessionStore(store, { namespace: t.title });
   const app = express().set('env', 'test');
@@ -63,7 +65,9 @@ async function shop(t: ExecutionContext, store: Store | Promise<Store> = storeOf
       await response.text();
       return response.headers.get('set-cookie')?.split(';')[0] ?? '';
     },
-    /** Resolves when the request has read its session. Calling the result ends the request. */
+    /**
+     * Starts a request and waits until it has read its session. The returned function finishes it.
+     */
     async beginSlow(cookie: string, query = ''): Promise<() => Promise<string>> {
       const answered = ask(`/slow${query}`, cookie);
       const [end] = await once(app, 'slow');
@@ -75,7 +79,7 @@ async function shop(t: ExecutionContext, store: Store | Promise<Store> = storeOf
   };
 }
 
-test('a session that one application has saved is known to the other', async (t) => {
+test('a session saved by one application can be read by the other', async (t) => {
   const [one, other] = [await shop(t), await shop(t)];
 
   const cookie = await one.login();
@@ -85,7 +89,7 @@ test('a session that one application has saved is known to the other', async (t)
   t.is(await other.sessions.length(), 1);
 });
 
-soak('requests that touch or save after the logout do not bring the session back', async (t) => {
+soak('requests that touch or save a session after logout do not restore it', async (t) => {
   const [one, other] = [await shop(t), await shop(t)];
   const cookie = await one.login();
   const ends = [await one.beginSlow(cookie), await one.beginSlow(cookie, '?cart=tea')];
@@ -96,17 +100,20 @@ soak('requests that touch or save after the logout do not bring the session back
   t.is(await one.ask('/', cookie), 'nobody');
 });
 
-soak('a regenerated session is saved, also with the cookie of the destroyed one', async (t) => {
-  const { ask, login, sessions } = await shop(t);
-  const cookie = await login();
+soak(
+  "a regenerated session is saved even if it reuses the old session's cookie object",
+  async (t) => {
+    const { ask, login, sessions } = await shop(t);
+    const cookie = await login();
 
-  await ask('/renew', cookie);
+    await ask('/renew', cookie);
 
-  t.like(await sessions.all(), [{ user: 'ann' }]);
-  t.is(await ask('/', cookie), 'nobody');
-});
+    t.like(await sessions.all(), [{ user: 'ann' }]);
+    t.is(await ask('/', cookie), 'nobody');
+  },
+);
 
-soak('a slow request takes back neither newer data nor a longer cookie', async (t) => {
+soak('a slow request does not overwrite newer data or a later cookie expiry', async (t) => {
   const [one, other] = [await shop(t), await shop(t)];
   const cookie = await one.login();
   const end = await one.beginSlow(cookie);
@@ -131,7 +138,7 @@ soak('a request that changes only its cookie shortens or expires the session', a
   t.is(await ask('/', cookie), 'nobody');
 });
 
-test('a store that does not open fails the requests, and not the process', async (t) => {
+test('if the store fails to open, requests fail but the process keeps running', async (t) => {
   const cookie = await (await shop(t)).login();
 
   const { ask } = await shop(t, openStore({ size: 99 }));
@@ -147,7 +154,7 @@ function limited(namespace: string, options: object): Express {
   });
 }
 
-test('two applications together let as many requests pass as the limit says @slow', async (t) => {
+test('two applications enforce a single combined rate limit @slow', async (t) => {
   const urls = [await serve(t, limited('api', {})), await serve(t, limited('api', {}))];
 
   const responses = await Promise.all(Array.from({ length: 30 }, (_, at) => fetch(urls[at % 2])));

@@ -1,4 +1,6 @@
-/** The session store for Fastify keeps a session alive that is read but never saved. */
+/**
+ * Tests that `FastifySessionStore` keeps a session alive when requests read it but never save it.
+ */
 import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.js';
 import { freezeWallClock, hourMs, onEachStore } from './stores.js';
 

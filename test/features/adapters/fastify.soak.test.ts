@@ -1,11 +1,14 @@
-/** Sessions of a Fastify application in two processes, without express-session. */
+/**
+ * Tests sessions in a real Fastify application that runs in two processes, without express-session
+ * installed.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { addPackages, link, root, run, unpacked } from '../../package/project.js';
 
-/** A request with `hold` tells the test that it has read its session, and waits for an answer. */
+/** A request with `?hold` notifies the test after reading its session, and waits for a reply. */
 const app = `
   import { once } from 'node:events';
   import cookie from '@fastify/cookie';
@@ -40,7 +43,7 @@ const app = `
   process.send?.(url);
 `;
 
-/** The store for Express has the method, too. */
+/** Checks that the express-session adapter also satisfies Fastify's store type. */
 const withExpress = `
   import session from '@fastify/session';
   import { openStore } from 'balsa';
@@ -69,39 +72,42 @@ async function ask({ url }: Server, path: string, cookie = '') {
   return { session: await response.json(), cookie: given?.split(';')[0] };
 }
 
-test.serial('two processes of Fastify lose no change, and undo no logout', async (t) => {
-  t.timeout(300_000);
-  const cwd = await unpacked(t, { 'app.ts': app, 'express.ts': withExpress });
-  await addPackages(cwd, 'frameworks');
-  link(cwd, '@types');
-  const flags = '--strict --target es2022 --types node --module nodenext';
-  const compiler = join(root, 'node_modules/typescript/bin/tsc');
-  for (const file of ['app.ts', 'express.ts']) {
-    await run(cwd, process.execPath, compiler, ...flags.split(' '), file);
-  }
-  const [host, guest] = [await start(t, cwd), await start(t, cwd)];
+test.serial(
+  'two Fastify processes lose no session changes, and a slow request never undoes a logout',
+  async (t) => {
+    t.timeout(300_000);
+    const cwd = await unpacked(t, { 'app.ts': app, 'express.ts': withExpress });
+    await addPackages(cwd, 'frameworks');
+    link(cwd, '@types');
+    const flags = '--strict --target es2022 --types node --module nodenext';
+    const compiler = join(root, 'node_modules/typescript/bin/tsc');
+    for (const file of ['app.ts', 'express.ts']) {
+      await run(cwd, process.execPath, compiler, ...flags.split(' '), file);
+    }
+    const [host, guest] = [await start(t, cwd), await start(t, cwd)];
 
-  for (const logout of ['destroy', 'regenerate', 'forget', 'clear']) {
-    for (const slow of ['read', 'tag']) {
-      const { cookie } = await ask(host, 'login');
-      const answered = ask(guest, `${slow}?hold`, cookie);
-      await once(guest.child, 'message');
-      const after = await ask(host, logout, cookie);
-      guest.child.send('continue');
+    for (const logout of ['destroy', 'regenerate', 'forget', 'clear']) {
+      for (const slow of ['read', 'tag']) {
+        const { cookie } = await ask(host, 'login');
+        const answered = ask(guest, `${slow}?hold`, cookie);
+        await once(guest.child, 'message');
+        const after = await ask(host, logout, cookie);
+        guest.child.send('continue');
 
-      t.is((await answered).session.user, 'ann');
-      for (const one of [cookie, after.cookie]) {
-        t.is((await ask(host, 'read', one)).session.user, undefined, `${logout}, ${slow}`);
+        t.is((await answered).session.user, 'ann');
+        for (const one of [cookie, after.cookie]) {
+          t.is((await ask(host, 'read', one)).session.user, undefined, `${logout}, ${slow}`);
+        }
       }
     }
-  }
 
-  const { cookie } = await ask(guest, 'login');
-  const tags = Array.from({ length: 40 }, (_, at) => `tag${at}`);
-  await Promise.all(tags.map((tag, at) => ask(at % 2 ? host : guest, tag, cookie)));
-  host.child.kill('SIGKILL');
+    const { cookie } = await ask(guest, 'login');
+    const tags = Array.from({ length: 40 }, (_, at) => `tag${at}`);
+    await Promise.all(tags.map((tag, at) => ask(at % 2 ? host : guest, tag, cookie)));
+    host.child.kill('SIGKILL');
 
-  const { session } = await ask(guest, 'read', cookie);
-  const names = ['__fastifySessionMetadata', 'cookie', 'user', ...tags];
-  t.deepEqual(Object.keys(session).sort(), names.sort());
-});
+    const { session } = await ask(guest, 'read', cookie);
+    const names = ['__fastifySessionMetadata', 'cookie', 'user', ...tags];
+    t.deepEqual(Object.keys(session).sort(), names.sort());
+  },
+);

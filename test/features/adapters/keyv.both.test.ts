@@ -1,4 +1,4 @@
-/** The adapter for Keyv, where the suite of Keyv does not look. */
+/** Tests `KeyvStore`, the adapter for Keyv, in cases that Keyv's own test suite does not cover. */
 import { Keyv } from 'keyv';
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import type { Store } from '../../../src/index.js';
@@ -17,19 +17,22 @@ function keyvOn(store: Store, options: object = {}): Keyv {
   return new Keyv(new KeyvStore(store), { throwOnErrors: true, ...options });
 }
 
-onEachStore('clear and iterator stay within one namespace, or within none', async (t, store) => {
-  const all = [undefined, ...nestedNamespaces].map((namespace) => keyvOn(store, { namespace }));
-  await Promise.all(all.map((keyv, at) => keyv.set('b:key', at)));
+onEachStore(
+  'clear() and iterator() cover only one namespace, also for a Keyv without a namespace',
+  async (t, store) => {
+    const all = [undefined, ...nestedNamespaces].map((namespace) => keyvOn(store, { namespace }));
+    await Promise.all(all.map((keyv, at) => keyv.set('b:key', at)));
 
-  for (const [at, keyv] of all.entries()) {
-    t.is(await keyv.get('b:key'), at);
-    t.is((await listOf(keyv.iterator())).length, 1);
-    await keyv.clear();
-    t.is(await store.count(), all.length - at - 1);
-  }
-});
+    for (const [at, keyv] of all.entries()) {
+      t.is(await keyv.get('b:key'), at);
+      t.is((await listOf(keyv.iterator())).length, 1);
+      await keyv.clear();
+      t.is(await store.count(), all.length - at - 1);
+    }
+  },
+);
 
-onEachStore('any text is a key, and comes back from the iterator', async (t, store) => {
+onEachStore('any string can be a key, and iterator() returns it unchanged', async (t, store) => {
   const keyv = keyvOn(store, { useKeyPrefix: false });
   const entries = oddKeys.map((key): [string, unknown] => [key, [key, Buffer.from([255])]]);
 
@@ -42,24 +45,27 @@ onEachStore('any text is a key, and comes back from the iterator', async (t, sto
   t.deepEqual(await keyv.get([]), []);
 });
 
-onEachStore('a ttl is in ms, and may be 0, negative, fractional or huge', async (t, store) => {
-  const pass = freezeWallClock(t);
-  const keyv = keyvOn(store);
-  const ttls = [-1, hourMs + 0.5, 2 ** 32, 1e300, Number.POSITIVE_INFINITY, 0];
-  const has = () => keyv.has(ttls.map(String));
-  await keyv.set('-1', 'old');
+onEachStore(
+  'ttl is in milliseconds, and can be 0, negative, fractional or very large',
+  async (t, store) => {
+    const pass = freezeWallClock(t);
+    const keyv = keyvOn(store);
+    const ttls = [-1, hourMs + 0.5, 2 ** 32, 1e300, Number.POSITIVE_INFINITY, 0];
+    const has = () => keyv.has(ttls.map(String));
+    await keyv.set('-1', 'old');
 
-  for (const ttl of ttls) await keyv.set(String(ttl), 'v', ttl);
+    for (const ttl of ttls) await keyv.set(String(ttl), 'v', ttl);
 
-  t.is(await store.count(), 5);
-  pass(hourMs);
-  t.deepEqual(await has(), [false, true, true, true, true, true]);
-  pass(1);
-  t.deepEqual(await has(), [false, false, true, true, true, true]);
-  for (const ttl of [Number.NaN, '1h']) {
-    await t.throwsAsync(keyv.set('k', 'v', ttl), { code: 'RAFT_INVALID_OPTION' });
-  }
-});
+    t.is(await store.count(), 5);
+    pass(hourMs);
+    t.deepEqual(await has(), [false, true, true, true, true, true]);
+    pass(1);
+    t.deepEqual(await has(), [false, false, true, true, true, true]);
+    for (const ttl of [Number.NaN, '1h']) {
+      await t.throwsAsync(keyv.set('k', 'v', ttl), { code: 'RAFT_INVALID_OPTION' });
+    }
+  },
+);
 
 onEachStore('the store deletes expired entries that are never read', async (t, store, kind) => {
   const keyv = keyvOn(store);
@@ -74,7 +80,7 @@ onEachStore(
   'setMany and deleteMany accept more keys than the store does in one call @slow',
   async (t, store, kind) => {
     const keyv = keyvOn(store);
-    // Each write waits for etcd by itself, which takes long on a busy machine.
+    // On etcd each write is a separate request, which is slow on a busy machine.
     const length = kind === 'cluster' ? times(1_100, 70_000) : 200;
     const keys = Array.from({ length }, (_, at) => String(at));
     const writes = [
@@ -90,18 +96,21 @@ onEachStore(
   },
 );
 
-onEachStore('an error reaches Keyv, and disconnect leaves the store open', async (t, store) => {
-  const keyv = keyvOn(store, { throwOnErrors: false });
-  const codes: string[] = [];
-  keyv.on('error', ({ code }) => codes.push(code));
+onEachStore(
+  'store errors are emitted by Keyv, and disconnect() leaves the store open',
+  async (t, store) => {
+    const keyv = keyvOn(store, { throwOnErrors: false });
+    const codes: string[] = [];
+    keyv.on('error', ({ code }) => codes.push(code));
 
-  t.false(await keyv.set('k', 'x'.repeat(2 ** 21)));
-  await keyv.disconnect();
+    t.false(await keyv.set('k', 'x'.repeat(2 ** 21)));
+    await keyv.disconnect();
 
-  t.deepEqual(codes, ['RAFT_VALUE_TOO_LARGE']);
-  t.is(await store.count(), 0);
-  t.throws(() => keyvOn(store, { namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
-});
+    t.deepEqual(codes, ['RAFT_VALUE_TOO_LARGE']);
+    t.is(await store.count(), 0);
+    t.throws(() => keyvOn(store, { namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
+  },
+);
 
 onEachStore(
   'a string is rejected as a key list, and one invalid entry fails the whole list',
@@ -118,7 +127,7 @@ onEachStore(
   },
 );
 
-onEachStore('an option under a similar name gets a suggestion', async (t, store) => {
+onEachStore('the error for the option maxBytes suggests bytesMax', async (t, store) => {
   for (const options of [{ maxBytes: 2 ** 20 }, { timeoutMs: 1_000, maxBytes: 2 ** 20 }]) {
     t.throws(() => new KeyvStore(store, options), {
       code: 'RAFT_INVALID_OPTION',
@@ -127,53 +136,59 @@ onEachStore('an option under a similar name gets a suggestion', async (t, store)
   }
 });
 
-onEachStore('two Keyv on one adapter keep their entries, and cannot clear', async (t, store) => {
-  const refused = { code: 'RAFT_INVALID_OPTION' };
-  const adapter = new KeyvStore(store).on('error', () => undefined);
-  const open = (options: object) => new Keyv(adapter, { throwOnErrors: true, ...options });
-  const pages = open({ namespace: 'drafts' });
-  pages.namespace = 'pages';
-  await pages.clear();
-  await pages.set('home', 'page');
-  // Where balsa 0.2.0 has put an entry of the first one.
-  await store.set('keyv/tokens/pages:old', await store.get('keyv/pages/pages:home'));
-  await keyvOn(store, { namespace: 'tokens' }).set('home', 'token');
+onEachStore(
+  'two Keyv instances that share one adapter keep their entries separate, but clear() is rejected',
+  async (t, store) => {
+    const refused = { code: 'RAFT_INVALID_OPTION' };
+    const adapter = new KeyvStore(store).on('error', () => undefined);
+    const open = (options: object) => new Keyv(adapter, { throwOnErrors: true, ...options });
+    const pages = open({ namespace: 'drafts' });
+    pages.namespace = 'pages';
+    await pages.clear();
+    await pages.set('home', 'page');
+    // balsa 0.2.0 stored the first instance's entries under this key.
+    await store.set('keyv/tokens/pages:old', await store.get('keyv/pages/pages:home'));
+    await keyvOn(store, { namespace: 'tokens' }).set('home', 'token');
 
-  const tokens = open({ namespace: 'tokens' });
+    const tokens = open({ namespace: 'tokens' });
 
-  await t.throwsAsync(pages.clear(), refused);
-  t.deepEqual(
-    [await pages.get(['home', 'old']), await tokens.get('home')],
-    [['page', 'page'], 'token'],
-  );
-  await pages.set('old', 'new');
-  t.deepEqual(
-    [await keyvOn(store, { namespace: 'pages' }).get('old'), await store.count()],
-    ['new', 3],
-  );
-  t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);
-  await t.throwsAsync(open({ useKeyPrefix: false }).set('home', 'whose?'), refused);
-});
-
-onEachStore('without a Keyv, the adapter has has, hasMany and expires', async (t, store) => {
-  freezeWallClock(t);
-  const adapter = new KeyvStore(store);
-  const ends = { past: -1, now: 0, later: hourMs };
-  await adapter.set('now', 'old', hourMs);
-
-  t.true(adapter.capabilities.expires && adapter.capabilities.compatible);
-  await adapter.setMany(
-    Object.entries(ends).map(([key, ms]) => ({ key, value: 'v', expires: Date.now() + ms })),
-  );
-
-  t.deepEqual(await adapter.hasMany(Object.keys(ends)), [false, false, true]);
-  t.deepEqual([await adapter.has('later'), await adapter.has('past')], [true, false]);
-  t.true((await store.ttl('keyv//later')) < 2 * hourMs);
-  t.true(await adapter.deleteMany(['later']));
-});
+    await t.throwsAsync(pages.clear(), refused);
+    t.deepEqual(
+      [await pages.get(['home', 'old']), await tokens.get('home')],
+      [['page', 'page'], 'token'],
+    );
+    await pages.set('old', 'new');
+    t.deepEqual(
+      [await keyvOn(store, { namespace: 'pages' }).get('old'), await store.count()],
+      ['new', 3],
+    );
+    t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);
+    await t.throwsAsync(open({ useKeyPrefix: false }).set('home', 'whose?'), refused);
+  },
+);
 
 onEachStore(
-  'without serialization, toJSON is applied and hidden state rejected',
+  'has(), hasMany() and the expires field work when the adapter is used without Keyv',
+  async (t, store) => {
+    freezeWallClock(t);
+    const adapter = new KeyvStore(store);
+    const ends = { past: -1, now: 0, later: hourMs };
+    await adapter.set('now', 'old', hourMs);
+
+    t.true(adapter.capabilities.expires && adapter.capabilities.compatible);
+    await adapter.setMany(
+      Object.entries(ends).map(([key, ms]) => ({ key, value: 'v', expires: Date.now() + ms })),
+    );
+
+    t.deepEqual(await adapter.hasMany(Object.keys(ends)), [false, false, true]);
+    t.deepEqual([await adapter.has('later'), await adapter.has('past')], [true, false]);
+    t.true((await store.ttl('keyv//later')) < 2 * hourMs);
+    t.true(await adapter.deleteMany(['later']));
+  },
+);
+
+onEachStore(
+  'without serialization, toJSON() is applied, and an object with private fields is rejected',
   async (t, store) => {
     class User {
       passwordHash = 'SECRET';

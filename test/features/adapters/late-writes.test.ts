@@ -1,4 +1,7 @@
-/** A write of an adapter or a cache that fails and arrives late never undoes a later removal. */
+/**
+ * Tests that a write by an adapter or a cache that fails, but reaches the store late, never undoes
+ * a later removal of its key.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
 import { SessionStore } from '../../../src/features/adapters/express-session.js';
@@ -76,7 +79,7 @@ async function stage(t: ExecutionContext) {
     [relay.url, urlOf(members)].map((url) => openStore(url, options)),
   );
   t.teardown(async () => void (await Promise.all([store.close(), direct.close()])));
-  /** Makes the next write that contains `late` fail. The result delivers the write after all. */
+  /** Fails the next write that contains `late`. The returned function delivers it anyway. */
   const delayWrite = async (): Promise<() => Promise<void>> => {
     for (;;) {
       const deliver = await relay.next(writes, async (one) => {
@@ -93,7 +96,7 @@ async function stage(t: ExecutionContext) {
   return { relay, store, direct, delayWrite };
 }
 
-/** Wraps a store so that one write fails and stays on its way until it is delivered or settled. */
+/** Wraps a store so that one write fails but stays in flight until it is delivered or settled. */
 function withDelayedWrite(store) {
   const network = { isSlow: false, deliver: async () => {} };
   const settle = async () => {
@@ -155,67 +158,79 @@ for (const [name, open] of Object.entries(subjects)) {
   });
 }
 
-withEtcd('a delete that is queued behind a failing set waits until that is settled', async (t) => {
-  const { relay, store, delayWrite } = await stage(t);
-  const keyv = new KeyvStore(store);
-  await keyv.set('first', '1');
-  const delaying = delayWrite();
-  // Hold back the read with which the failed write is settled.
-  const settling = relay.next(/^Range$/, (one) => one.delay());
-  const failing = t.throwsAsync(keyv.set('late', '1'));
-  const deleting = keyv.delete('late');
+withEtcd(
+  "a delete that is queued behind a failing set waits until the set's outcome is settled",
+  async (t) => {
+    const { relay, store, delayWrite } = await stage(t);
+    const keyv = new KeyvStore(store);
+    await keyv.set('first', '1');
+    const delaying = delayWrite();
+    // Hold back the read with which the failed write is settled.
+    const settling = relay.next(/^Range$/, (one) => one.delay());
+    const failing = t.throwsAsync(keyv.set('late', '1'));
+    const deleting = keyv.delete('late');
 
-  const resume = await settling;
-  await keyv.get('first');
-  await (await delaying)();
-  resume();
+    const resume = await settling;
+    await keyv.get('first');
+    await (await delaying)();
+    resume();
 
-  await Promise.all([failing, deleting]);
-  t.false(await keyv.has('late'));
-});
+    await Promise.all([failing, deleting]);
+    t.false(await keyv.has('late'));
+  },
+);
 
-withEtcd('a failed save is cancelled at once, so another process can log out', async (t) => {
-  const { store, direct, delayWrite } = await stage(t);
-  const [here, there] = [store, direct].map((one) => subjects['a session save'](one));
-  await here.write('first');
-  const { revision } = await direct.atomic().commit();
-  const delaying = delayWrite();
+withEtcd(
+  "a failed session save is canceled immediately, so it can't undo a logout in another process",
+  async (t) => {
+    const { store, direct, delayWrite } = await stage(t);
+    const [here, there] = [store, direct].map((one) => subjects['a session save'](one));
+    await here.write('first');
+    const { revision } = await direct.atomic().commit();
+    const delaying = delayWrite();
 
-  await t.throwsAsync(here.write('late'));
-  await until(async () => (await direct.atomic().commit()).revision > revision);
-  await there.remove('late');
-  await (await delaying)();
+    await t.throwsAsync(here.write('late'));
+    await until(async () => (await direct.atomic().commit()).revision > revision);
+    await there.remove('late');
+    await (await delaying)();
 
-  t.false(await there.has('late'));
-});
+    t.false(await there.has('late'));
+  },
+);
 
-withEtcd('a Level batch of 128 keys is atomic and protected on etcd', async (t) => {
-  const { store, delayWrite } = await stage(t);
-  const db = new BalsaLevel(store);
-  const keys = Array.from({ length: 128 }, (_, at) => `late${at}`);
-  const batch = keys.map((key) => ({ type: 'put', key, value: key }));
-  await db.batch(batch);
-  const { deleted } = await store.deleteMany(keys.map((key) => `level/default/${key}`));
-  const delaying = delayWrite();
+withEtcd(
+  'on etcd, a failed Level batch of 128 keys that arrives after clear() is not applied',
+  async (t) => {
+    const { store, delayWrite } = await stage(t);
+    const db = new BalsaLevel(store);
+    const keys = Array.from({ length: 128 }, (_, at) => `late${at}`);
+    const batch = keys.map((key) => ({ type: 'put', key, value: key }));
+    await db.batch(batch);
+    const { deleted } = await store.deleteMany(keys.map((key) => `level/default/${key}`));
+    const delaying = delayWrite();
 
-  await t.throwsAsync(db.batch(batch));
-  await db.clear();
-  await (await delaying)();
+    await t.throwsAsync(db.batch(batch));
+    await db.clear();
+    await (await delaying)();
 
-  t.deepEqual([deleted, await db.keys().all()], [128, []]);
-});
+    t.deepEqual([deleted, await db.keys().all()], [128, []]);
+  },
+);
 
-withEtcd('a plain set beside an adapter is still a single put', async (t) => {
-  const { relay, store } = await stage(t);
-  await new KeyvStore(store).set('a', '1');
-  relay.methods.length = 0;
+withEtcd(
+  'a plain set() still takes a single Put request on a store that an adapter also uses',
+  async (t) => {
+    const { relay, store } = await stage(t);
+    await new KeyvStore(store).set('a', '1');
+    relay.methods.length = 0;
 
-  await store.set('a', 1);
+    await store.set('a', 1);
 
-  t.deepEqual(relay.methods, ['Put']);
-});
+    t.deepEqual(relay.methods, ['Put']);
+  },
+);
 
-test('a simulated connection loss never applies the write of an adapter late @slow', async (t) => {
+test('under simulated connection losses, a failed adapter write is never applied after its key is deleted @slow', async (t) => {
   let failures = 0;
   await simulate({ seeds: 20, faults: ['connection-loss'], shrink: false }, (sim) =>
     sim.run('app', async () => {

@@ -1,4 +1,7 @@
-/** The database for abstract-level, where the suite of abstract-level does not look. */
+/**
+ * Tests `BalsaLevel`, the abstract-level database, in cases that abstract-level's own test suite
+ * does not cover.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
@@ -14,7 +17,7 @@ function puts(length: number, value = 'v') {
   return Array.from({ length }, (_, at) => ({ type: 'put', key: String(1e6 + at), value }));
 }
 
-/** Few and short, so that keys meet the ends of ranges. Most of them are not UTF-8. */
+/** Short keys from few bytes, so that they often equal range bounds. Most are not valid UTF-8. */
 const bytes = fc
   .array(fc.constantFrom(0, 0x2f, 0xa9, 0xc3, 0xff), { maxLength: 3 })
   .map((list) => Buffer.from(list));
@@ -29,37 +32,40 @@ function isInside(key: Buffer, { gt, gte, lt, lte }: Record<string, Buffer>): bo
   return isAbove && (lte ? key.compare(lte) <= 0 : !lt || key.compare(lt) < 0);
 }
 
-onEachStore('ranges, seek and clear agree with a list in byte order @slow', async (t, store) => {
-  const db = new BalsaLevel(store, binary);
-  const keys = fc.uniqueArray(bytes, {
-    selector: (key) => key.toString('hex'),
-    maxLength: 100,
-    size: 'max',
-  });
+onEachStore(
+  'random ranges, seek() and clear() match a model that sorts keys by their bytes @slow',
+  async (t, store) => {
+    const db = new BalsaLevel(store, binary);
+    const keys = fc.uniqueArray(bytes, {
+      selector: (key) => key.toString('hex'),
+      maxLength: 100,
+      size: 'max',
+    });
 
-  const property = fc.asyncProperty(keys, scans, bytes, async (all, scan, target) => {
-    await db.clear();
-    await db.batch(all.map((key) => ({ type: 'put', key, value: key })));
-    const sign = scan.reverse ? -1 : 1;
-    const inside = all.filter((key) => isInside(key, scan)).sort((a, b) => sign * a.compare(b));
-    const first = inside.slice(0, scan.limit);
-    const behind = inside.filter(
-      (key) => isInside(target, scan) && sign * key.compare(target) >= 0,
-    );
+    const property = fc.asyncProperty(keys, scans, bytes, async (all, scan, target) => {
+      await db.clear();
+      await db.batch(all.map((key) => ({ type: 'put', key, value: key })));
+      const sign = scan.reverse ? -1 : 1;
+      const inside = all.filter((key) => isInside(key, scan)).sort((a, b) => sign * a.compare(b));
+      const first = inside.slice(0, scan.limit);
+      const behind = inside.filter(
+        (key) => isInside(target, scan) && sign * key.compare(target) >= 0,
+      );
 
-    t.deepEqual(await db.keys(scan).all(), first);
-    const sought = db.values(scan);
-    sought.seek(target);
-    t.deepEqual(await sought.all(), behind.slice(0, scan.limit));
-    await db.clear(scan);
-    t.deepEqual(
-      await db.keys().all(),
-      all.filter((key) => !first.includes(key)).sort(Buffer.compare),
-    );
-  });
+      t.deepEqual(await db.keys(scan).all(), first);
+      const sought = db.values(scan);
+      sought.seek(target);
+      t.deepEqual(await sought.all(), behind.slice(0, scan.limit));
+      await db.clear(scan);
+      t.deepEqual(
+        await db.keys().all(),
+        all.filter((key) => !first.includes(key)).sort(Buffer.compare),
+      );
+    });
 
-  await fc.assert(property, { numRuns: times(6, 30), endOnFailure: true });
-});
+    await fc.assert(property, { numRuns: times(6, 30), endOnFailure: true });
+  },
+);
 
 onEachStore('a namespace sees and clears only its own keys', async (t, store) => {
   const all = nestedNamespaces.map((namespace) => new BalsaLevel(store, { namespace }));
@@ -72,21 +78,24 @@ onEachStore('a namespace sees and clears only its own keys', async (t, store) =>
   }
 });
 
-onEachStore('reads do not see the writes that are called behind them', async (t, store) => {
-  const db = new BalsaLevel(store, shared);
-  await db.put('k', 'old');
+onEachStore(
+  'get(), iterators and snapshots do not see writes that are made after they were called',
+  async (t, store) => {
+    const db = new BalsaLevel(store, shared);
+    await db.put('k', 'old');
 
-  const [value, iterator, snapshot] = [db.get('k'), db.values(), db.snapshot()];
-  await db.put('k', 'new');
+    const [value, iterator, snapshot] = [db.get('k'), db.values(), db.snapshot()];
+    await db.put('k', 'new');
 
-  t.is(await value, 'old');
-  t.deepEqual(await iterator.all(), ['old']);
-  t.is(await db.get('k', { snapshot }), 'old');
-  await db.close();
-});
+    t.is(await value, 'old');
+    t.deepEqual(await iterator.all(), ['old']);
+    t.is(await db.get('k', { snapshot }), 'old');
+    await db.close();
+  },
+);
 
 onEachStore(
-  'a batch that is too large is either rejected entirely or split @slow',
+  'a batch that is too large is rejected entirely, or split if splitBatches is set @slow',
   async (t, store) => {
     const [whole, split] = [
       new BalsaLevel(store, shared),
@@ -112,7 +121,7 @@ onEachStore(
   },
 );
 
-onEachStore('getMany takes more keys than fit into one request', async (t, store) => {
+onEachStore('getMany() accepts more keys than fit in one request', async (t, store) => {
   const db = new BalsaLevel(store, shared);
   const keys = Array.from({ length: 1_100 }, (_, at) => String(at).padEnd(1_000, '.'));
   await db.batch([0, 1_099].map((at) => ({ type: 'put', key: keys[at], value: String(at) })));
@@ -122,7 +131,7 @@ onEachStore('getMany takes more keys than fit into one request', async (t, store
   t.deepEqual(values, ['0', ...new Array(1_098).fill(undefined), '1099']);
 });
 
-onEachStore('close waits for the writes, and leaves the store open', async (t, store) => {
+onEachStore('close() waits for pending writes, and leaves the store open', async (t, store) => {
   const db = new BalsaLevel(store, binary);
   const buffer = Buffer.from([255]);
   await db.open();
@@ -136,49 +145,58 @@ onEachStore('close waits for the writes, and leaves the store open', async (t, s
   t.deepEqual(await db.iterator().all(), [[Buffer.from([255]), Buffer.from([255])]]);
 });
 
-test.serial('a store that does not open is the cause of the failed open', async (t) => {
-  const error = await t.throwsAsync(new BalsaLevel(openStore({ size: 99 })).open());
+test.serial(
+  "if the store fails to open, db.open() fails with the store's error as its cause",
+  async (t) => {
+    const error = await t.throwsAsync(new BalsaLevel(openStore({ size: 99 })).open());
 
-  t.like(error, { code: 'LEVEL_DATABASE_NOT_OPEN', cause: { code: 'RAFT_INVALID_OPTION' } });
-});
+    t.like(error, { code: 'LEVEL_DATABASE_NOT_OPEN', cause: { code: 'RAFT_INVALID_OPTION' } });
+  },
+);
 
-test.serial('an iterator whose read has failed does not report the end', async (t) => {
-  await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
-  const db = new BalsaLevel(store, shared);
-  await db.batch(puts(100));
-  const iterator = db.keys();
-  await iterator.next();
+test.serial(
+  'an iterator keeps failing after a read error instead of reporting the end of the data',
+  async (t) => {
+    await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
+    const db = new BalsaLevel(store, shared);
+    await db.batch(puts(100));
+    const iterator = db.keys();
+    await iterator.next();
 
-  await store.close();
+    await store.close();
 
-  await t.throwsAsync(iterator.nextv(100), { code: 'RAFT_STOPPED' });
-  await t.throwsAsync(iterator.next(), { code: 'RAFT_STOPPED' });
-});
+    await t.throwsAsync(iterator.nextv(100), { code: 'RAFT_STOPPED' });
+    await t.throwsAsync(iterator.next(), { code: 'RAFT_STOPPED' });
+  },
+);
 
-soak('a snapshot outlasts more writes than the usual history, until it is closed', async (t) => {
-  await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
-  const db = new BalsaLevel(store, shared);
-  const flood = async () => {
-    for (let round = 0; round < 100; round += 1) await db.put('k', `${round}`.repeat(100_000));
-  };
-  const { revision } = await db.put('k', 'old').then(() => store.atomic().commit());
-  const iterator = db.values();
-  await iterator.nextv(5);
+soak(
+  "an iterator's snapshot is protected from compaction until the iterator is closed",
+  async (t) => {
+    await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
+    const db = new BalsaLevel(store, shared);
+    const flood = async () => {
+      for (let round = 0; round < 100; round += 1) await db.put('k', `${round}`.repeat(100_000));
+    };
+    const { revision } = await db.put('k', 'old').then(() => store.atomic().commit());
+    const iterator = db.values();
+    await iterator.nextv(5);
 
-  await flood();
-  iterator.seek('k');
+    await flood();
+    iterator.seek('k');
 
-  t.deepEqual(await iterator.all(), ['old']);
-  await t.throwsAsync(
-    async () => {
-      for (let round = 0; round < 10; round += 1) {
-        await flood();
-        await store.get('any', { revision });
-      }
-    },
-    { code: 'RAFT_COMPACTED' },
-  );
-});
+    t.deepEqual(await iterator.all(), ['old']);
+    await t.throwsAsync(
+      async () => {
+        for (let round = 0; round < 10; round += 1) {
+          await flood();
+          await store.get('any', { revision });
+        }
+      },
+      { code: 'RAFT_COMPACTED' },
+    );
+  },
+);
 
 onEachStore('clear rejects an invalid range, also on a sublevel', async (t, store) => {
   const refused = { code: 'RAFT_INVALID_OPTION' };

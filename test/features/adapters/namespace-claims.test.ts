@@ -1,4 +1,8 @@
-/** A second adapter without a namespace is refused, and the adapter of a reloaded module is not. */
+/**
+ * Tests that a second adapter without a `namespace` option is rejected, because it would share the
+ * first one's keys by accident. An adapter that replaces an earlier one, for example after a module
+ * is reloaded, is allowed.
+ */
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -22,7 +26,7 @@ async function storeOf(t: ExecutionContext): Promise<Store> {
   return store;
 }
 
-/** Each function creates an adapter. The result adds one to a number that the adapter stores. */
+/** Each function creates an adapter, and returns a function that increments a number in it. */
 const kinds: Record<string, (store, options?: object, limit?: number) => () => Promise<number>> = {
   'rate limiter'(store, options, limit = 5) {
     const counts = new RateLimitStore(store, options);
@@ -48,7 +52,7 @@ const kinds: Record<string, (store, options?: object, limit?: number) => () => P
 
 let evaluations = 0;
 
-/** Each function evaluates a module with this body, which it gets as the text of an expression. */
+/** Each function evaluates an expression, given as source text, in one kind of module. */
 const loaders: Record<string, (file: string, body: string) => Promise<unknown>> = {
   async 'ES module'(file, body) {
     writeFileSync(`${file}.mjs`, `export default ${body};`);
@@ -70,7 +74,7 @@ const loaders: Record<string, (file: string, body: string) => Promise<unknown>> 
 };
 
 for (const [kind, create] of Object.entries(kinds)) {
-  test(`a second ${kind} without a namespace is refused, and the first goes on`, async (t) => {
+  test(`a second ${kind} without a namespace is rejected, and the first keeps working`, async (t) => {
     const [store, other] = [await storeOf(t), await storeOf(t)];
     const first = create(store);
     t.throws(() => create(store), refused);
@@ -82,7 +86,7 @@ for (const [kind, create] of Object.entries(kinds)) {
     t.is(await first(), 2);
   });
 
-  test(`a ${kind} in a loop that awaits is refused`, async (t) => {
+  test(`a second ${kind} is rejected when both are created in a loop that awaits`, async (t) => {
     const store = await storeOf(t);
     const loop = async () => {
       for (const _ of [1, 2]) (await Promise.resolve(create))(store);
@@ -91,14 +95,14 @@ for (const [kind, create] of Object.entries(kinds)) {
     await t.throwsAsync(loop, refused);
   });
 
-  test(`a ${kind} that each request creates and abandons keeps its data`, async (t) => {
+  test(`a new ${kind} can be created for each request, and sees the earlier data`, async (t) => {
     const store = await storeOf(t);
     const handle = () => new Promise((done) => setImmediate(() => done(create(store)())));
 
     t.deepEqual([await handle(), await handle(), await handle()], [1, 2, 3]);
   });
 
-  test(`a ${kind} that a startup loop has used and replaced is refused`, async (t) => {
+  test(`if a startup loop creates and uses one ${kind} after another, later calls of the first are rejected`, async (t) => {
     const store = await storeOf(t);
     globalThis[t.title] = () => create(store);
     t.teardown(() => delete globalThis[t.title]);
@@ -115,7 +119,7 @@ for (const [kind, create] of Object.entries(kinds)) {
     t.is(await all[1](), 3);
   });
 
-  test(`a ${kind} with a namespace has its own keys, or shares on purpose`, async (t) => {
+  test(`a ${kind} with an explicit namespace shares keys only with others in that namespace`, async (t) => {
     const store = await storeOf(t);
     const counts: number[] = [];
 
@@ -127,7 +131,7 @@ for (const [kind, create] of Object.entries(kinds)) {
   });
 
   for (const [loader, load] of Object.entries(loaders)) {
-    test(`a reloaded ${loader} creates its ${kind} again, but not two`, async (t) => {
+    test(`a reloaded ${loader} can create its ${kind} again, but can't create two`, async (t) => {
       const store = await storeOf(t);
       const file = join(directoryOf(t), 'app');
       const name = JSON.stringify(t.title);
@@ -144,7 +148,7 @@ for (const [kind, create] of Object.entries(kinds)) {
   }
 }
 
-test('a module that Next.js reloads in another chunk creates its driver again', async (t) => {
+test('a module that Next.js reloads in a different chunk can create its driver again', async (t) => {
   globalThis[t.title] = (store) => balsaDriver({ store });
   t.teardown(() => delete globalThis[t.title]);
   const store = await storeOf(t);
@@ -158,7 +162,7 @@ test('a module that Next.js reloads in another chunk creates its driver again', 
   }
 });
 
-test('limiters with different windows need no namespace, but their own adapters', async (t) => {
+test('rate limiters with different windows need no namespace, but each needs a separate RateLimitStore', async (t) => {
   const store = await storeOf(t);
   const [minute, hour] = [60_000, 3_600_000].map((windowMs) => {
     const counts = new RateLimitStore(store);
@@ -174,7 +178,7 @@ test('limiters with different windows need no namespace, but their own adapters'
   await t.notThrowsAsync(minute.resetKey('ann'));
 });
 
-test('a driver that is disposed of and a database that is closed make room', async (t) => {
+test('disposing of a driver or closing a database frees the default namespace', async (t) => {
   const store = await storeOf(t);
   await balsaDriver({ store }).dispose();
   const closed = new BalsaLevel(store);
@@ -185,7 +189,7 @@ test('a driver that is disposed of and a database that is closed make room', asy
   t.like(await t.throwsAsync(closed.open()), { cause: { code: refused.code } });
 });
 
-test('two drivers for one directory are refused, unless one is never used @slow', async (t) => {
+test('a second driver for the same dataDir is rejected, unless the first was never used @slow', async (t) => {
   const options = { dataDir: directoryOf(t), storeOptions: small };
   balsaDriver(options);
   t.throws(() => balsaDriver({ ...options, dataDir: `${options.dataDir}/.` }), refused);

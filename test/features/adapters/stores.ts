@@ -1,4 +1,7 @@
-/** Runs a test on each kind of store: `npm test` on a cluster, the soak on the others, too. */
+/**
+ * Runs an adapter test on each kind of store. `npm test` uses only an in-memory cluster, and the
+ * soak run adds other codecs, a shared store and etcd.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
@@ -9,13 +12,13 @@ import { sized, soak } from '../../support/soak.js';
 
 export const hourMs = 3_600_000;
 
-/** Texts that a store refuses as keys, or that an adapter might confuse with each other. */
+/** Strings that the store rejects as keys, or that an adapter might confuse with each other. */
 export const oddKeys: readonly string[] = [
   ...['', '#', '/', 'a/b', '%2F', '__proto__', '\0', 'é', '😀', '\ufffd'],
   ...['\ud800', '\ud801', '\udcff', 'x'.repeat(5_000), `${'x'.repeat(5_000)}y`, '€'.repeat(400)],
 ];
 
-/** Each but the last is the beginning of another one, or would be without an escape. */
+/** Namespaces whose key prefixes would overlap if the adapter did not escape them. */
 export const nestedNamespaces: readonly string[] = ['a', 'a:b', 'a/b', 'a%2Fb', 'a0'];
 
 const requestTimeoutMs = 60_000;
@@ -31,7 +34,7 @@ async function openOnEtcd(codec: 'balsa' | 'bytes'): Promise<Store> {
   });
 }
 
-/** A process that has opened the shared store in a directory (`fixtures/counter.ts`). */
+/** Starts a process (`fixtures/counter.ts`) that opens the shared store in `dataDir`. */
 export async function startCounter(dataDir: string): Promise<ChildProcess & AsyncDisposable> {
   const child = fork(new URL('fixtures/counter.js', import.meta.url), [dataDir], { execArgv: [] });
   const exited = once(child, 'exit');
@@ -71,12 +74,12 @@ test.serial.after.always(async () => {
 
 type StoreTest = (t: ExecutionContext, store: Store, kind: string) => Promise<void>;
 
-/** As `onEachStore`, but the cluster is left to the soak, too. */
+/** Like `onEachStore`, but even the cluster variant runs only in the soak run. */
 export function soakOnEachStore(title: string, run: StoreTest): void {
   onEachStore(title, run, soak);
 }
 
-/** The store is empty when the test begins. */
+/** Registers the test once per kind of store. The store is empty when the test starts. */
 export function onEachStore(title: string, run: StoreTest, onCluster: typeof soak = sized): void {
   onStores(kinds, title, run, onCluster);
 }
@@ -102,7 +105,10 @@ function onStores(list: typeof kinds, title: string, run: StoreTest, onCluster: 
   }
 }
 
-/** Stops the calendar, and returns what moves it. The store then deletes late, as etcd does. */
+/**
+ * Freezes `Date.now`, and returns a function that advances it. The store then deletes expired keys
+ * late, as etcd does.
+ */
 export function freezeWallClock(t: ExecutionContext): (byMs: number) => void {
   const { now } = Date;
   let nowMs = now();
@@ -115,7 +121,7 @@ export function freezeWallClock(t: ExecutionContext): (byMs: number) => void {
   };
 }
 
-/** Resolves when the store has deleted all keys by itself. */
+/** Resolves when all keys in the store have expired or been deleted. */
 export async function emptied(store: Store): Promise<void> {
   const { revision } = await store.atomic().commit();
   if ((await store.count()) === 0) return;
@@ -125,8 +131,8 @@ export async function emptied(store: Store): Promise<void> {
 }
 
 /**
- * Writes two keys that last for the time which `write` is given, and checks that they end. etcd
- * refuses a write that takes longer than its lease. So there it only checks that they have leases.
+ * Calls `write`, which writes two keys with the given TTL, and checks that they expire. On etcd it
+ * only checks that they have leases, because etcd rejects a write that outlasts its lease.
  */
 export async function checkExpiry(
   t: ExecutionContext,

@@ -1,8 +1,8 @@
 /**
- * The suites of Keyv and abstract-level, on the package as users install it.
+ * Tests the installed package with the official test suites of Keyv and abstract-level.
  *
- * They are in test/projects/suites, and are no devDependencies: the suite of Keyv brings a native database
- * with an install script, which it does not use.
+ * The suites are installed from test/projects/suites instead of being devDependencies, because
+ * Keyv's suite depends on a native database with an install script, which it does not use.
  */
 import test, { type ExecutionContext } from 'ava';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
@@ -61,9 +61,9 @@ async function runSuites(t: ExecutionContext, store: object): Promise<void> {
   t.log(level.stdout.match(/^# pass .*/m)?.[0]);
 }
 
-test.serial('the suites of Keyv and Level pass on a cluster', runSuites, {});
+test.serial('the Keyv and abstract-level test suites pass on an embedded cluster', runSuites, {});
 
-// The suite of Level has a batch of 256 keys, and one write of etcd has at most 128.
-withEtcd('the suites of Keyv and Level pass on etcd, with splitBatches', async (t) => {
+// Level's suite writes a batch of 256 keys, but one etcd write is limited to 128.
+withEtcd('the Keyv and abstract-level test suites pass on etcd, with splitBatches', async (t) => {
   await runSuites(t, { url: urlOf(await etcd()), splitBatches: true });
 });

@@ -1,4 +1,7 @@
-/** The driver under unstorage itself, which is in test/projects/frameworks. */
+/**
+ * Tests the unstorage driver through unstorage itself, which is installed from
+ * test/projects/frameworks.
+ */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -31,56 +34,68 @@ async function storageOf(t: ExecutionContext, options: object) {
   return storage;
 }
 
-onEachStore('unstorage gets its values and bytes back, as they were set', async (t, store) => {
-  const storage = await storageOf(t, { store });
-  const values = [0, false, '', '\ud800', 'base64:AA==', { list: [null] }];
-  const items = values.map((value, at) => ({ key: `v:${at}`, value }));
-  const bytes = new Uint8Array([1, 255, 0, 65]);
+onEachStore(
+  'values and raw bytes are read back through unstorage as they were when set',
+  async (t, store) => {
+    const storage = await storageOf(t, { store });
+    const values = [0, false, '', '\ud800', 'base64:AA==', { list: [null] }];
+    const items = values.map((value, at) => ({ key: `v:${at}`, value }));
+    const bytes = new Uint8Array([1, 255, 0, 65]);
 
-  await storage.setItems(items);
-  const raw = [bytes.buffer, bytes.subarray(3), new DataView(bytes.buffer, 1, 1), Buffer.of(), 'é'];
-  const written = Promise.all(raw.map((value, at) => storage.setItemRaw(`raw:${at}`, value)));
-  bytes.fill(7);
-  await written;
+    await storage.setItems(items);
+    const raw = [
+      bytes.buffer,
+      bytes.subarray(3),
+      new DataView(bytes.buffer, 1, 1),
+      Buffer.of(),
+      'é',
+    ];
+    const written = Promise.all(raw.map((value, at) => storage.setItemRaw(`raw:${at}`, value)));
+    bytes.fill(7);
+    await written;
 
-  t.deepEqual(await storage.getItems([...items, 'no']), [...items, { key: 'no', value: null }]);
-  t.deepEqual(await Promise.all(raw.map((_, at) => storage.getItemRaw(`raw:${at}`))), [
-    ...[Buffer.of(1, 255, 0, 65), Buffer.of(65), Buffer.of(255), Buffer.of(), 'é'],
-  ]);
-  t.deepEqual([await storage.getItem('raw:1'), await storage.getItemRaw('no')], ['A', null]);
-});
+    t.deepEqual(await storage.getItems([...items, 'no']), [...items, { key: 'no', value: null }]);
+    t.deepEqual(await Promise.all(raw.map((_, at) => storage.getItemRaw(`raw:${at}`))), [
+      ...[Buffer.of(1, 255, 0, 65), Buffer.of(65), Buffer.of(255), Buffer.of(), 'é'],
+    ]);
+    t.deepEqual([await storage.getItem('raw:1'), await storage.getItemRaw('no')], ['A', null]);
+  },
+);
 
-onEachStore('a TTL of unstorage is that of the item, the call or the driver', async (t, store) => {
-  const pass = freezeWallClock(t);
-  const storage = await storageOf(t, { store, ttl: 3_600 });
-  const long = 'x'.repeat(600);
-  await storage.setItems([long, 'driver', 'past'].map((key) => ({ key, value: 1 })));
-  const mtime = new Date(Date.now());
+onEachStore(
+  "an item's ttl overrides the ttl of the call, which overrides the ttl of the driver",
+  async (t, store) => {
+    const pass = freezeWallClock(t);
+    const storage = await storageOf(t, { store, ttl: 3_600 });
+    const long = 'x'.repeat(600);
+    await storage.setItems([long, 'driver', 'past'].map((key) => ({ key, value: 1 })));
+    const mtime = new Date(Date.now());
 
-  const ttls = Object.entries({ item: 7_200, never: 0, huge: 1e300, past: -1 });
-  const items = ttls.map(([key, ttl]) => ({ key, value: 1, options: { ttl } }));
-  await storage.setItems([...items, { key: 'call', value: 1 }], { ttl: 10_800 });
+    const ttls = Object.entries({ item: 7_200, never: 0, huge: 1e300, past: -1 });
+    const items = ttls.map(([key, ttl]) => ({ key, value: 1, options: { ttl } }));
+    await storage.setItems([...items, { key: 'call', value: 1 }], { ttl: 10_800 });
 
-  pass(hourMs - 1);
-  t.deepEqual({ ...(await storage.getMeta('driver')) }, { mtime, ttl: 1 });
-  t.deepEqual({ ...(await storage.getMeta('never')) }, { mtime });
-  const keys = [long, 'driver', 'item', 'call', 'never', 'huge', 'past'];
-  for (const [ms, first] of [
-    [1, 2],
-    [hourMs, 3],
-    [hourMs, 4],
-  ]) {
-    pass(ms);
-    const found = (await storage.getItems(keys)).filter(({ value }) => value);
-    t.deepEqual(
-      found.map(({ key }) => key),
-      keys.slice(first, -1),
-    );
-  }
-  t.false((await storage.getKeys()).includes(long));
-});
+    pass(hourMs - 1);
+    t.deepEqual({ ...(await storage.getMeta('driver')) }, { mtime, ttl: 1 });
+    t.deepEqual({ ...(await storage.getMeta('never')) }, { mtime });
+    const keys = [long, 'driver', 'item', 'call', 'never', 'huge', 'past'];
+    for (const [ms, first] of [
+      [1, 2],
+      [hourMs, 3],
+      [hourMs, 4],
+    ]) {
+      pass(ms);
+      const found = (await storage.getItems(keys)).filter(({ value }) => value);
+      t.deepEqual(
+        found.map(({ key }) => key),
+        keys.slice(first, -1),
+      );
+    }
+    t.false((await storage.getKeys()).includes(long));
+  },
+);
 
-onEachStore('the store deletes expired items of unstorage', async (t, store, kind) => {
+onEachStore('the store deletes expired unstorage items', async (t, store, kind) => {
   const storage = await storageOf(t, { store });
 
   await checkExpiry(t, { store, kind }, async (ttlMs) => {
@@ -89,7 +104,7 @@ onEachStore('the store deletes expired items of unstorage', async (t, store, kin
   });
 });
 
-onEachStore('unstorage lists, clears and watches any key by its name', async (t, store) => {
+onEachStore('getKeys(), clear() and watch() work with unusual keys', async (t, store) => {
   const storage = await storageOf(t, { store });
   const { driver } = storage.getMount();
   const names = oddKeys.filter((key) => !/^$|\//.test(key));
@@ -110,35 +125,44 @@ onEachStore('unstorage lists, clears and watches any key by its name', async (t,
   t.deepEqual(events.remove.sort(), [...below, ...beside].sort());
 });
 
-onEachStore('unstorage reaches many items, and only its namespace', async (t, store, kind) => {
-  const storage = await storageOf(t, { store, namespace: 'a' });
-  const length = kind.startsWith('etcd') ? 200 : 2_100;
-  const items = Array.from({ length }, (_, value) => ({ key: `n:${value}`, value }));
-  const others = nestedNamespaces.slice(1).map((namespace) => balsaDriver({ store, namespace }));
-  for (const other of others) await other.setItem('k', 'v');
+onEachStore(
+  'getItems(), getKeys() and clear() handle many items, and stay within their namespace',
+  async (t, store, kind) => {
+    const storage = await storageOf(t, { store, namespace: 'a' });
+    const length = kind.startsWith('etcd') ? 200 : 2_100;
+    const items = Array.from({ length }, (_, value) => ({ key: `n:${value}`, value }));
+    const others = nestedNamespaces.slice(1).map((namespace) => balsaDriver({ store, namespace }));
+    for (const other of others) await other.setItem('k', 'v');
 
-  await storage.setItems([{ key: 'n:0', value: 'replaced' }, ...items, { key: 'top', value: 1 }]);
+    await storage.setItems([{ key: 'n:0', value: 'replaced' }, ...items, { key: 'top', value: 1 }]);
 
-  t.deepEqual(await storage.getItems(items), items);
-  t.is((await storage.getKeys('n')).length, length);
-  t.deepEqual(await storage.getKeys('', { maxDepth: 0 }), ['top']);
-  await storage.clear();
-  t.is(await store.count(), others.length);
-});
+    t.deepEqual(await storage.getItems(items), items);
+    t.is((await storage.getKeys('n')).length, length);
+    t.deepEqual(await storage.getKeys('', { maxDepth: 0 }), ['top']);
+    await storage.clear();
+    t.is(await store.count(), others.length);
+  },
+);
 
-test.serial('setItems sends large values a few at a time', async (t) => {
-  const limits = { outstandingBytesMax: 2 ** 24, requestTimeoutMs: 60_000 };
-  await using store = await openStore({ size: 1, threads: 0, ...limits });
-  const value = 'x'.repeat(400_000);
+test.serial(
+  'setItems() sends large values in batches that stay below outstandingBytesMax',
+  async (t) => {
+    const limits = { outstandingBytesMax: 2 ** 24, requestTimeoutMs: 60_000 };
+    await using store = await openStore({ size: 1, threads: 0, ...limits });
+    const value = 'x'.repeat(400_000);
 
-  await balsaDriver({ store, namespace: 'default' }).setItems(
-    Array.from({ length: 60 }, (_, at) => ({ key: `${at}`, value })),
-  );
+    await balsaDriver({ store, namespace: 'default' }).setItems(
+      Array.from({ length: 60 }, (_, at) => ({ key: `${at}`, value })),
+    );
 
-  t.is(await store.count(), 60);
-});
+    t.is(await store.count(), 60);
+  },
+);
 
-/** It mounts the driver as Nitro does, never disposes of it, and prints what it hears. */
+/**
+ * An application that mounts the driver as Nitro does, never disposes of it, and reports watch
+ * events.
+ */
 const app = `
   import driver from 'balsa/unstorage';
   import { createStorage } from 'unstorage';
@@ -151,7 +175,7 @@ const app = `
   process.send('open');`;
 
 test.serial(
-  "an unstorage watch sees another process's changes, and survives when it is killed",
+  "an unstorage watch sees another process's changes, and continues after that process is killed",
   async (t) => {
     t.timeout(300_000);
     const cwd = await unpacked(t, { 'app.js': app });
@@ -187,7 +211,7 @@ const typed = `
   // @ts-expect-error
   balsaDriver({ dataDir: 'data', storeOptions: { size: '1' } });`;
 
-test.serial('unstorage accepts the type of the driver', async (t) => {
+test.serial("the driver type-checks against unstorage's types", async (t) => {
   t.timeout(300_000);
   const byDefault = typed.replace('{ balsaDriver }', 'balsaDriver');
   const cwd = await unpacked(t, { 'app.cts': typed, 'app.mts': byDefault });

@@ -1,4 +1,7 @@
-/** The driver for unstorage, called as unstorage calls it. The soak has unstorage itself. */
+/**
+ * Tests the unstorage driver by calling it the way unstorage does. `unstorage.soak.test.ts` uses
+ * unstorage itself.
+ */
 import { EventEmitter, once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,24 +42,27 @@ test.serial(
   },
 );
 
-test.serial('a driver opens its directory on use, also after a failure', async (t) => {
-  const dataDir = join(directoryOf(t), 'data');
-  const driver = balsaDriver({ driver: 'balsa/unstorage', dataDir, storeOptions: options });
-  t.teardown(driver.dispose);
-  writeFileSync(dataDir, 'no directory');
-  await t.throwsAsync(driver.getItem('k'), { instanceOf: RaftError });
-  rmSync(dataDir);
+test.serial(
+  'a driver opens its dataDir on first use, and again after a failure or dispose()',
+  async (t) => {
+    const dataDir = join(directoryOf(t), 'data');
+    const driver = balsaDriver({ driver: 'balsa/unstorage', dataDir, storeOptions: options });
+    t.teardown(driver.dispose);
+    writeFileSync(dataDir, 'no directory');
+    await t.throwsAsync(driver.getItem('k'), { instanceOf: RaftError });
+    rmSync(dataDir);
 
-  await driver.setItem('k', 'v');
-  const first = await driver.getInstance();
-  await driver.dispose();
+    await driver.setItem('k', 'v');
+    const first = await driver.getInstance();
+    await driver.dispose();
 
-  await t.throwsAsync(first.get('k'), { code: 'RAFT_STOPPED' });
-  t.is(await driver.getItem('k'), 'v');
-});
+    await t.throwsAsync(first.get('k'), { code: 'RAFT_STOPPED' });
+    t.is(await driver.getItem('k'), 'v');
+  },
+);
 
 test.serial(
-  'a watch that has fallen behind warns, reports what changed, and goes on',
+  'a watch that falls behind compaction emits a warning, reports the missed changes, and continues',
   async (t) => {
     await using store = await openStore(options);
     const lag = new EventEmitter();
@@ -84,26 +90,29 @@ test.serial(
   },
 );
 
-test.serial('a watch warns about a gap even right after another failure', async (t) => {
-  const codes: string[] = [];
-  const { emitWarning } = process;
-  process.emitWarning = (_message, { code }) => void codes.push(code);
-  t.teardown(() => Object.assign(process, { emitWarning }));
-  await using store = await openStore(options);
-  const failures = ['RAFT_TIMEOUT', 'RAFT_COMPACTED'] as const;
-  const watch = store.watch.bind(store);
-  let attempts = 0;
-  store.watch = (...given) => {
-    const code = failures[attempts++];
-    if (code !== undefined) throw new RaftError(code, 'the watch failed');
-    return watch(...given);
-  };
+test.serial(
+  'a watch warns about missed changes even if it has just warned about another failure',
+  async (t) => {
+    const codes: string[] = [];
+    const { emitWarning } = process;
+    process.emitWarning = (_message, { code }) => void codes.push(code);
+    t.teardown(() => Object.assign(process, { emitWarning }));
+    await using store = await openStore(options);
+    const failures = ['RAFT_TIMEOUT', 'RAFT_COMPACTED'] as const;
+    const watch = store.watch.bind(store);
+    let attempts = 0;
+    store.watch = (...given) => {
+      const code = failures[attempts++];
+      if (code !== undefined) throw new RaftError(code, 'the watch failed');
+      return watch(...given);
+    };
 
-  await balsaDriver({ store, namespace: 'default' }).watch(() => {});
-  await until(() => attempts > failures.length);
+    await balsaDriver({ store, namespace: 'default' }).watch(() => {});
+    await until(() => attempts > failures.length);
 
-  t.deepEqual(codes, [...failures]);
-});
+    t.deepEqual(codes, [...failures]);
+  },
+);
 
 test.serial('the driver rejects invalid options and items, and writes nothing', async (t) => {
   await using store = await openStore(options);

@@ -1,4 +1,7 @@
-/** The adapters with other versions of their frameworks. These are in test/projects/frameworks. */
+/**
+ * Tests the adapters with older and newer versions of their frameworks, which are installed from
+ * test/projects/frameworks.
+ */
 import { readFileSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -33,7 +36,7 @@ async function cachesOn(t: ExecutionContext, store: Store, major: number) {
   return (options: object = {}): Keyv5 => new Keyv({ store: new KeyvStore(store), ...options });
 }
 
-onEachStore('Keyv 1 to 4 keep their namespaces apart', async (t, store) => {
+onEachStore('with Keyv 1, 3 and 4, namespaces are kept separate', async (t, store) => {
   for (const major of [1, 3, 4]) {
     const cache = await cachesOn(t, store, major);
     const [pages, tokens] = [cache(), cache({ namespace: 'tokens' })];
@@ -48,7 +51,7 @@ onEachStore('Keyv 1 to 4 keep their namespaces apart', async (t, store) => {
   }
 });
 
-onEachStore('clear and iterator of Keyv 6 stay within one namespace', async (t, store) => {
+onEachStore('with Keyv 6, clear() and iterator() cover only one namespace', async (t, store) => {
   const cache = await cachesOn(t, store, 6);
   const names = [undefined, 'keyv', 'a::b', ...nestedNamespaces];
   const all = names.map((namespace) => cache({ namespace }));
@@ -61,37 +64,43 @@ onEachStore('clear and iterator of Keyv 6 stay within one namespace', async (t, 
   }
 });
 
-onEachStore('a bridge of Keyv 6 keeps the keys that it had in 0.3.0', async (t, store) => {
-  const Keyv = await keyvOf(t, 6);
-  const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
-  const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
-  const adapter = new KeyvStore(store);
-  const c = new Keyv({ store: new Bridge(adapter, { namespaceSeparator: '-' }), namespace: 'c' });
+onEachStore(
+  "Keyv 6's bridge adapter uses the same store keys as in balsa 0.3.0",
+  async (t, store) => {
+    const Keyv = await keyvOf(t, 6);
+    const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
+    const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
+    const adapter = new KeyvStore(store);
+    const c = new Keyv({ store: new Bridge(adapter, { namespaceSeparator: '-' }), namespace: 'c' });
 
-  await Promise.all([a.set('k', 1), b.set('k', 2), c.set('k', 3)]);
+    await Promise.all([a.set('k', 1), b.set('k', 2), c.set('k', 3)]);
 
-  const keys = await listOf(store.keys({ prefix: 'keyv' }));
-  t.deepEqual(keys, ['keyv//a::k', 'keyv//b::k', 'keyv//c-k']);
-  t.deepEqual([await c.has('k'), adapter instanceof KeyvStore], [true, true]);
-  await a.clear();
-  t.deepEqual([await a.get('k'), await listOf(b.iterator())], [undefined, [['k', 2]]]);
-});
+    const keys = await listOf(store.keys({ prefix: 'keyv' }));
+    t.deepEqual(keys, ['keyv//a::k', 'keyv//b::k', 'keyv//c-k']);
+    t.deepEqual([await c.has('k'), adapter instanceof KeyvStore], [true, true]);
+    await a.clear();
+    t.deepEqual([await a.get('k'), await listOf(b.iterator())], [undefined, [['k', 2]]]);
+  },
+);
 
-onEachStore('Keyv 6 gets a result for each key', async (t, store) => {
-  const keyv = (await cachesOn(t, store, 6))({ namespace: 'user', checkExpired: false });
-  const keys = ['1', 'user:1', ...oddKeys.filter(Boolean)];
-  const existed = [...keys.map(() => true), false];
+onEachStore(
+  'with Keyv 6, get(), hasMany() and deleteMany() return one result per key',
+  async (t, store) => {
+    const keyv = (await cachesOn(t, store, 6))({ namespace: 'user', checkExpired: false });
+    const keys = ['1', 'user:1', ...oddKeys.filter(Boolean)];
+    const existed = [...keys.map(() => true), false];
 
-  await keyv.setMany(keys.map((key) => ({ key, value: key })));
+    await keyv.setMany(keys.map((key) => ({ key, value: key })));
 
-  t.deepEqual(await keyv.get(keys), keys);
-  t.deepEqual([await keyv.has('1'), await keyv.has('absent')], [true, false]);
-  t.deepEqual(await keyv.hasMany([...keys, 'absent']), existed);
-  t.deepEqual(await keyv.deleteMany([...keys, 'absent']), existed);
-  t.is(await store.count(), 0);
-});
+    t.deepEqual(await keyv.get(keys), keys);
+    t.deepEqual([await keyv.has('1'), await keyv.has('absent')], [true, false]);
+    t.deepEqual(await keyv.hasMany([...keys, 'absent']), existed);
+    t.deepEqual(await keyv.deleteMany([...keys, 'absent']), existed);
+    t.is(await store.count(), 0);
+  },
+);
 
-onEachStore('the store deletes expired entries of Keyv 6', async (t, store, kind) => {
+onEachStore('the store deletes expired Keyv 6 entries', async (t, store, kind) => {
   const keyv = (await cachesOn(t, store, 6))();
 
   await checkExpiry(t, { store, kind }, async (ttl) => {
@@ -100,39 +109,42 @@ onEachStore('the store deletes expired entries of Keyv 6', async (t, store, kind
   });
 });
 
-onEachStore('Keyv 6 reads, replaces and clears what was stored before it', async (t, store) => {
-  const [before, after] = [await cachesOn(t, store, 5), await cachesOn(t, store, 6)];
-  const withoutPrefix = before({ namespace: undefined });
-  const [long, value] = ['x'.repeat(600), [':text', Buffer.from([255])]];
-  const writers = [
-    [undefined, before()],
-    [undefined, withoutPrefix],
-    ['a', before({ namespace: 'a' })],
-    ['a', before({ namespace: 'a', useKeyPrefix: false })],
-    // Keyv 6 on balsa 0.2.0.
-    ['a', { set: (key: string) => withoutPrefix.set(`a::${key}`, value) }],
-  ] as const;
-  await before({ namespace: 'other' }).set(long, 'stays');
+onEachStore(
+  'Keyv 6 reads, replaces and clears entries that were stored in earlier layouts',
+  async (t, store) => {
+    const [before, after] = [await cachesOn(t, store, 5), await cachesOn(t, store, 6)];
+    const withoutPrefix = before({ namespace: undefined });
+    const [long, value] = ['x'.repeat(600), [':text', Buffer.from([255])]];
+    const writers = [
+      [undefined, before()],
+      [undefined, withoutPrefix],
+      ['a', before({ namespace: 'a' })],
+      ['a', before({ namespace: 'a', useKeyPrefix: false })],
+      // Keyv 6 on balsa 0.2.0.
+      ['a', { set: (key: string) => withoutPrefix.set(`a::${key}`, value) }],
+    ] as const;
+    await before({ namespace: 'other' }).set(long, 'stays');
 
-  for (const [namespace, writer] of writers) {
-    const keyv = after({ namespace });
-    for (const key of ['changed', 'deleted', 'kept', long]) await writer.set(key, value);
+    for (const [namespace, writer] of writers) {
+      const keyv = after({ namespace });
+      for (const key of ['changed', 'deleted', 'kept', long]) await writer.set(key, value);
 
-    t.deepEqual(await keyv.get(['kept', long]), [value, value]);
-    await keyv.set('changed', 'new');
-    t.true(await keyv.delete('deleted'));
-    const entries = Object.entries({ changed: 'new', kept: value, [long]: value });
-    t.deepEqual((await listOf(keyv.iterator())).sort(), entries);
-    t.is(await store.count(), 4);
-    await keyv.clear();
-    t.is(await store.count(), 1);
-  }
-  await before({ namespace: 'user' }).set('user:1', 'Ann');
-  t.is(await after({ namespace: 'user' }).get('user:1'), 'Ann');
-});
+      t.deepEqual(await keyv.get(['kept', long]), [value, value]);
+      await keyv.set('changed', 'new');
+      t.true(await keyv.delete('deleted'));
+      const entries = Object.entries({ changed: 'new', kept: value, [long]: value });
+      t.deepEqual((await listOf(keyv.iterator())).sort(), entries);
+      t.is(await store.count(), 4);
+      await keyv.clear();
+      t.is(await store.count(), 1);
+    }
+    await before({ namespace: 'user' }).set('user:1', 'Ann');
+    t.is(await after({ namespace: 'user' }).get('user:1'), 'Ann');
+  },
+);
 
 onEachStore(
-  'Keyv 6 uses the adapter directly, and a TTL passed to the adapter is still read as a TTL',
+  'Keyv 6 uses the adapter without a bridge, and set() accepts either a TTL or an expiry timestamp',
   async (t, store) => {
     const adapter = new KeyvStore(store);
     t.true(adapter.capabilities.expires);
@@ -155,26 +167,32 @@ onEachStore(
   },
 );
 
-onEachStore('Keyv 4 and 6 work with bytesMax, and 6 deletes the cache of 4', async (t, store) => {
-  const keys = oddKeys.filter(Boolean);
-  const bounded = async (major: number) =>
-    new (await keyvOf(t, major))({ store: new KeyvStore(store, { bytesMax: 2 ** 20 }) });
+onEachStore(
+  'Keyv 4 and 6 work with bytesMax, and Keyv 6 deletes the cache that Keyv 4 left',
+  async (t, store) => {
+    const keys = oddKeys.filter(Boolean);
+    const bounded = async (major: number) =>
+      new (await keyvOf(t, major))({ store: new KeyvStore(store, { bytesMax: 2 ** 20 }) });
 
-  for (const keyv of [await bounded(4), await bounded(6)]) {
-    await Promise.all([...keys, 'deleted'].map((key) => keyv.set(key, key, hourMs)));
+    for (const keyv of [await bounded(4), await bounded(6)]) {
+      await Promise.all([...keys, 'deleted'].map((key) => keyv.set(key, key, hourMs)));
 
-    t.deepEqual(await keyv.get(keys), keys);
-    t.deepEqual([await keyv.delete('deleted'), await keyv.has('deleted')], [true, false]);
-    t.deepEqual((await listOf(keyv.iterator())).map(([key]) => key).sort(), keys.toSorted());
-  }
-  t.is(await store.count({ prefix: 'balsa-cache/v1/balsa:keyv:keyv/e/' }), 0);
-  const keyv = await bounded(6);
-  t.deepEqual([await keyv.set('k', 'v'), await keyv.set('k', 'x'.repeat(2 ** 18))], [true, false]);
-  await keyv.clear();
-  t.deepEqual(await listOf(keyv.iterator()), []);
-});
+      t.deepEqual(await keyv.get(keys), keys);
+      t.deepEqual([await keyv.delete('deleted'), await keyv.has('deleted')], [true, false]);
+      t.deepEqual((await listOf(keyv.iterator())).map(([key]) => key).sort(), keys.toSorted());
+    }
+    t.is(await store.count({ prefix: 'balsa-cache/v1/balsa:keyv:keyv/e/' }), 0);
+    const keyv = await bounded(6);
+    t.deepEqual(
+      [await keyv.set('k', 'v'), await keyv.set('k', 'x'.repeat(2 ** 18))],
+      [true, false],
+    );
+    await keyv.clear();
+    t.deepEqual(await listOf(keyv.iterator()), []);
+  },
+);
 
-onEachStore('a second Keyv 6 on the same adapter is rejected', async (t, store) => {
+onEachStore('a second Keyv 6 instance on the same adapter is rejected', async (t, store) => {
   const Keyv = await keyvOf(t, 6);
   const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];
 
@@ -187,7 +205,7 @@ onEachStore('a second Keyv 6 on the same adapter is rejected', async (t, store) 
   }
 });
 
-/** A project in which each of these aliases, such as `keyv-6`, has the name of its package. */
+/** Creates a project in which each alias, such as `keyv-6`, is installed under its real name. */
 async function projectWith(t: ExecutionContext, aliases: string[], files = {}): Promise<string> {
   t.timeout(300_000);
   const cwd = await unpacked(t, files);
@@ -228,7 +246,7 @@ test.serial(
 );
 
 test.serial(
-  'express-rate-limit 6 and 7 limit requests, and Keyv 6 accepts the types',
+  'the adapter works with express-rate-limit 6 and 7, and KeyvStore type-checks against Keyv 6',
   async (t) => {
     const cwd = await projectWith(t, ['express-rate-limit-6', 'keyv-6'], {
       'app.js': `import { once } from 'node:events';
@@ -263,7 +281,7 @@ test.serial(
   },
 );
 
-test.serial('a peer dependency range goes up to the last version that works', (t) => {
+test.serial('each peer dependency range ends at the newest supported major version', (t) => {
   const { peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
   for (const [name, { max }] of Object.entries(frameworkMajors)) {

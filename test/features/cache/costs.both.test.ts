@@ -1,4 +1,9 @@
-/** What a cache costs its callers, its other processes, and the other users of its store. */
+/**
+ * Tests the costs of a cache: the bytes that it writes, how long callers wait, contention between
+ * handles, and the space that it takes from other data in the store.
+ *
+ * A handle is one result of `openCache`. Handles usually represent separate processes.
+ */
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../../benchmarks/jobs/cache-writes.js';
@@ -23,13 +28,16 @@ import {
   virtually,
 } from './helpers.js';
 
-test.serial('a miss writes at most three plain sets, and a hit a tenth of one @slow', async (t) => {
-  const store = await storeOf(t);
+test.serial(
+  'a miss writes at most three times the bytes of a plain set(), and a hit at most a tenth @slow',
+  async (t) => {
+    const store = await storeOf(t);
 
-  const { plain, miss, hit } = await writtenBytes(store, cacheOf(store, 2 ** 17), 500);
+    const { plain, miss, hit } = await writtenBytes(store, cacheOf(store, 2 ** 17), 500);
 
-  t.true(miss <= 3 * plain && hit <= plain / 10, `${[plain, miss, hit]}`);
-});
+    t.true(miss <= 3 * plain && hit <= plain / 10, `${[plain, miss, hit]}`);
+  },
+);
 
 const troubles = {
   'is invalidated': { result: () => 1, change: (cache) => cache.invalidate('t') },
@@ -39,7 +47,7 @@ const troubles = {
 };
 
 for (const [name, { result, change }] of Object.entries(troubles)) {
-  soak(`if each load ${name}, a call waits for at most two`, (t) =>
+  soak(`if every load ${name}, getOrLoad() waits for at most two loads`, (t) =>
     virtually(async ({ on, cache }) => {
       await cache.set('first', 1);
       const call = async (own, afterMs: number) => {
@@ -58,7 +66,7 @@ for (const [name, { result, change }] of Object.entries(troubles)) {
   );
 }
 
-soak('eight handles of a full cache seldom lose a commit', (t) =>
+soak('when eight handles write to a full cache, fewer than 10% of their commits conflict', (t) =>
   virtually(async ({ store }) => {
     const outcomes = [];
     const atomic = () => {
@@ -89,23 +97,25 @@ soak('eight handles of a full cache seldom lose a commit', (t) =>
   }),
 );
 
-soak('writers that compete for the free space of a cache all get their turn', (t) =>
-  virtually(async ({ store }) => {
-    const [bytesMax, keys] = [mebibyte / 32, keysOf('k', 21)];
-    await setAll(cacheOf(store, bytesMax), keys);
-    const overwrite = async (): Promise<void> => {
-      const cache = cacheOf(store, bytesMax);
-      for (const _ of keysOf('', 8)) await cache.set('hot', 'x'.repeat(bytesMax / 10));
-    };
+soak(
+  '32 handles that compete for the free space of a cache all succeed without evicting other entries',
+  (t) =>
+    virtually(async ({ store }) => {
+      const [bytesMax, keys] = [mebibyte / 32, keysOf('k', 21)];
+      await setAll(cacheOf(store, bytesMax), keys);
+      const overwrite = async (): Promise<void> => {
+        const cache = cacheOf(store, bytesMax);
+        for (const _ of keysOf('', 8)) await cache.set('hot', 'x'.repeat(bytesMax / 10));
+      };
 
-    await t.notThrowsAsync(Promise.all(keysOf('', 32).map(overwrite)));
+      await t.notThrowsAsync(Promise.all(keysOf('', 32).map(overwrite)));
 
-    t.is(await hitsOf(cacheOf(store, bytesMax), keys), keys.length);
-  }),
+      t.is(await hitsOf(cacheOf(store, bytesMax), keys), keys.length);
+    }),
 );
 
 test.serial(
-  'unopened caches free their space, or the error explains how to free it @slow',
+  'if unopened caches fill the store, the error explains how to clear them, and opening any cache shrinks them @slow',
   async (t) => {
     const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
     for (const name of 'ab')
@@ -124,21 +134,24 @@ test.serial(
   },
 );
 
-/** Each leaves dead bytes in a cache, and returns the size of the data that then fills the store. */
+/**
+ * Each leaves reclaimable bytes in a cache, and returns the size of the data that then fills the
+ * store.
+ */
 const deadBytes = {
   async overwrites(other, store) {
     const paidBytes = async () =>
       (await UsageCounters.read(spaceOf(store, 'other'))).allocatedBytes;
-    // The caches take 110 kB, but their ledgers say 300 kB.
+    // The caches occupy 110 kB, but their usage counters report 300 kB.
     while ((await paidBytes()) < 190_000) await setAll(other, ['hot'], 2_000);
     // This leaves 50 kB free, which is more than a third of the first figure, but not of the second.
     return 235_000;
   },
-  async 'deleted entries and a running sweep'(other, store) {
+  async 'deleted entries and a running eviction pass'(other, store) {
     const [space, keys] = [spaceOf(store, 'other'), keysOf('k', 100)];
     await setAll(other, keys);
     await Promise.all(keys.map((key) => other.delete(key)));
-    // Another process is sweeping, and the last complete sweep counted the deleted entries.
+    // Another process is evicting, and the last complete pass counted the deleted entries.
     await (await UsageCounters.read(space))
       .withEviction({ aliveAt: Date.now(), keptBytes: 110_000 })
       .commit();
@@ -153,7 +166,7 @@ const deadBytes = {
 
 for (const [name, leave] of Object.entries(deadBytes)) {
   test.serial(`${name} in one cache do not make another cache shrink @slow`, async (t) => {
-    // The caches are filled elsewhere, so that their own handles start no sweep.
+    // Fill the caches in another store, so that their own handles start no eviction pass.
     const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 400_000 })];
     await setAll(openCache(earlier, 'idle', { bytesMax: mebibyte }), keysOf('k', 100));
     const orderBytes = await leave(openCache(earlier, 'other', { bytesMax: mebibyte }), earlier);
@@ -170,7 +183,7 @@ for (const [name, leave] of Object.entries(deadBytes)) {
 
 const clients = {
   'connect()': async (t, options) => connect(await (await storeOf(t, options)).port()),
-  async 'a guest of a shared store'(t, options) {
+  async 'a client of a shared store'(t, options) {
     const shared = { ...options, size: 1, shared: true, dataDir: directoryOf(t) };
     const host = await openStore(shared);
     t.teardown(() => host.close());
@@ -179,21 +192,24 @@ const clients = {
 };
 
 for (const [name, open] of Object.entries(clients)) {
-  soak(`an idle cache frees space through ${name}`, async (t) => {
-    const store = await open(t, { storeBytesMax: 200_000 });
-    t.teardown(() => store.close());
-    await setAll(cacheOf(store), keysOf('k', 110));
+  soak(
+    `an idle cache that was opened through ${name} shrinks when the store fills up`,
+    async (t) => {
+      const store = await open(t, { storeBytesMax: 200_000 });
+      t.teardown(() => store.close());
+      await setAll(cacheOf(store), keysOf('k', 110));
 
-    await store.set('order', 'x'.repeat(70_000));
+      await store.set('order', 'x'.repeat(70_000));
 
-    await t.notThrowsAsync(until(async () => (await storedBytes(store)) < 100_000));
-  });
+      await t.notThrowsAsync(until(async () => (await storedBytes(store)) < 100_000));
+    },
+  );
 }
 
 for (const [name, open] of Object.entries({ 'the cluster': storeOf, ...clients })) {
   const register = name === 'the cluster' ? test.serial : soak;
   register(
-    `a set succeeds immediately after a delete frees the store, through ${name}`,
+    `cache.set() succeeds immediately after a delete frees space in the store, through ${name}`,
     async (t) => {
       const store = await open(t, { storeBytesMax: 200_000 });
       t.teardown(() => store.close());
@@ -211,41 +227,46 @@ for (const [name, open] of Object.entries({ 'the cluster': storeOf, ...clients }
   );
 }
 
-test.serial('no entry is evicted for the tags of expired ones @slow', async (t) => {
-  const pass = freezeWallClock(t);
-  const cache = cacheOf(await storeOf(t), 40_000);
-  const lasting = keysOf('lasting', 12);
-  await setAll(cache, lasting);
+test.serial(
+  'the tags of expired entries do not cause live entries to be evicted @slow',
+  async (t) => {
+    const pass = freezeWallClock(t);
+    const cache = cacheOf(await storeOf(t), 40_000);
+    const lasting = keysOf('lasting', 12);
+    await setAll(cache, lasting);
 
-  for (const key of keysOf('k', 40)) {
-    await cache.set(key, 1, { ttlMs: hourMs, tags: keysOf(`${key}/`, 10) });
-    pass(hourMs);
-  }
+    for (const key of keysOf('k', 40)) {
+      await cache.set(key, 1, { ttlMs: hourMs, tags: keysOf(`${key}/`, 10) });
+      pass(hourMs);
+    }
 
-  t.is(await hitsOf(cache, lasting), lasting.length);
-});
-
-test.serial('no entry is evicted for what short processes have replaced @slow', (t) =>
-  virtually(
-    async ({ cache, store }) => {
-      const lasting = keysOf('lasting', 30);
-      await setAll(cache, lasting);
-
-      for (const _ of keysOf('', 12)) {
-        let isOpen = true;
-        const get = (_, name) => (isOpen ? store[name]?.bind(store) : () => assert.fail('ended'));
-        await setAll(cacheOf(new Proxy({}, { get }), 100_000), keysOf('hot', 10));
-        isOpen = false;
-      }
-
-      t.is(await hitsOf(cache, lasting), lasting.length);
-    },
-    { bytesMax: 100_000 },
-  ),
+    t.is(await hitsOf(cache, lasting), lasting.length);
+  },
 );
 
 test.serial(
-  "a script's size limit applies only once it stores a value, and expires after the script @slow",
+  'overwrites by short-lived processes do not cause other entries to be evicted @slow',
+  (t) =>
+    virtually(
+      async ({ cache, store }) => {
+        const lasting = keysOf('lasting', 30);
+        await setAll(cache, lasting);
+
+        for (const _ of keysOf('', 12)) {
+          let isOpen = true;
+          const get = (_, name) => (isOpen ? store[name]?.bind(store) : () => assert.fail('ended'));
+          await setAll(cacheOf(new Proxy({}, { get }), 100_000), keysOf('hot', 10));
+          isOpen = false;
+        }
+
+        t.is(await hitsOf(cache, lasting), lasting.length);
+      },
+      { bytesMax: 100_000 },
+    ),
+);
+
+test.serial(
+  "a script's smaller bytesMax applies only once it stores a value, and lapses after the script stops @slow",
   (t) =>
     virtually(async ({ cache, store }) => {
       const keys = keysOf('k', 20);
@@ -262,7 +283,7 @@ test.serial(
     }),
 );
 
-test.serial('reports from an older handle do not undo a raised size limit @slow', (t) =>
+test.serial('activity on an older handle does not undo a raised size limit @slow', (t) =>
   virtually(async ({ store }) => {
     const [old, keys] = [cacheOf(store, 4_000), keysOf('k', 20)];
     await old.set('first', 1);
@@ -275,17 +296,20 @@ test.serial('reports from an older handle do not undo a raised size limit @slow'
   }),
 );
 
-soak('writers that find no space let the others use the bytes they have reserved', async (t) => {
-  const write = async (cache, name: string) => {
-    for (const key of keysOf(name, 6)) await setAll(cache, [key], 4_500);
-  };
+soak(
+  'writers that are waiting for space release their reserved bytes, so the others are not delayed',
+  async (t) => {
+    const write = async (cache, name: string) => {
+      for (const key of keysOf(name, 6)) await setAll(cache, [key], 4_500);
+    };
 
-  await virtually(
-    async ({ on }) => {
-      const startMs = Date.now();
-      await Promise.all(keysOf('p', 9).map((name) => on(name, (cache) => write(cache, name))));
-      t.true(Date.now() - startMs < 1_250, `${Date.now() - startMs} ms of virtual time`);
-    },
-    { bytesMax: 20_000 },
-  );
-});
+    await virtually(
+      async ({ on }) => {
+        const startMs = Date.now();
+        await Promise.all(keysOf('p', 9).map((name) => on(name, (cache) => write(cache, name))));
+        t.true(Date.now() - startMs < 1_250, `${Date.now() - startMs} ms of virtual time`);
+      },
+      { bytesMax: 20_000 },
+    );
+  },
+);

@@ -1,4 +1,4 @@
-/** What a cache does on each kind of store, with each codec. */
+/** Tests the basic behavior of a cache on each kind of store and with each codec. */
 import { openCache } from '../../../src/features/cache/index.js';
 import {
   freezeWallClock,
@@ -19,30 +19,33 @@ const values = [
   ...[Buffer.from('abc'), Buffer.alloc(0), new Uint8Array([1, 2]), new Float64Array([1.5])],
 ];
 
-onEachStore('a value comes back as it was, under any key or tag', async (t, store) => {
-  const [cache, other] = [cacheOf(store), cacheOf(store)];
-  const changed = { list: [1], bytes: Buffer.from('a') };
+onEachStore(
+  'values of many types are read back unchanged, and any string works as a key or tag',
+  async (t, store) => {
+    const [cache, other] = [cacheOf(store), cacheOf(store)];
+    const changed = { list: [1], bytes: Buffer.from('a') };
 
-  const writes = [
-    ...values.map((value, at) => cache.set(`value/${at}`, value)),
-    ...oddKeys.map((key, at) => cache.set(key, at, { tags: [key] })),
-    ...[cache.set('list', changed.list), cache.set('bytes', changed.bytes)],
-    cache.set('twice', [shared, shared]),
-  ];
-  changed.list.push(2);
-  changed.bytes.fill(0);
-  await Promise.all(writes);
+    const writes = [
+      ...values.map((value, at) => cache.set(`value/${at}`, value)),
+      ...oddKeys.map((key, at) => cache.set(key, at, { tags: [key] })),
+      ...[cache.set('list', changed.list), cache.set('bytes', changed.bytes)],
+      cache.set('twice', [shared, shared]),
+    ];
+    changed.list.push(2);
+    changed.bytes.fill(0);
+    await Promise.all(writes);
 
-  t.deepEqual(await Promise.all(values.map((_, at) => other.get(`value/${at}`))), values);
-  t.deepEqual([await other.get('list'), await other.get('bytes')], [[1], Buffer.from('a')]);
-  const [first, second] = await other.get('twice');
-  t.is(first, second);
-  await other.invalidate(oddKeys.filter((_, at) => at % 2 === 1));
-  t.deepEqual(
-    await Promise.all(oddKeys.map((key) => other.get(key))),
-    oddKeys.map((_, at) => (at % 2 === 0 ? at : undefined)),
-  );
-});
+    t.deepEqual(await Promise.all(values.map((_, at) => other.get(`value/${at}`))), values);
+    t.deepEqual([await other.get('list'), await other.get('bytes')], [[1], Buffer.from('a')]);
+    const [first, second] = await other.get('twice');
+    t.is(first, second);
+    await other.invalidate(oddKeys.filter((_, at) => at % 2 === 1));
+    t.deepEqual(
+      await Promise.all(oddKeys.map((key) => other.get(key))),
+      oddKeys.map((_, at) => (at % 2 === 0 ? at : undefined)),
+    );
+  },
+);
 
 onEachStore(
   'a cache stays within its size limit, and evicts nothing outside the cache @slow',
@@ -69,67 +72,76 @@ onEachStore(
   },
 );
 
-onEachStore('a large value is stored in chunks, which go with it', async (t, store) => {
-  const cache = cacheOf(store, 8 * mebibyte);
-  const [text, bytes] = ['€'.repeat(300_000), Buffer.alloc(900_000, 'abc')];
+onEachStore(
+  'a large value is stored in chunks, which are deleted together with it',
+  async (t, store) => {
+    const cache = cacheOf(store, 8 * mebibyte);
+    const [text, bytes] = ['€'.repeat(300_000), Buffer.alloc(900_000, 'abc')];
 
-  await cache.set('text', text, { tags: ['t'] });
-  await cache.getOrLoad('bytes', () => bytes);
+    await cache.set('text', text, { tags: ['t'] });
+    await cache.getOrLoad('bytes', () => bytes);
 
-  t.true((await cache.get('text')) === text && bytes.equals(await cache.get('bytes')));
-  t.false(await cache.set('text', 'x'.repeat(2 * mebibyte)));
-  t.is(await cache.get('text'), undefined);
-  t.true(await cache.delete('bytes'));
-  t.like(await cache.stats(), { entries: 0 });
-  t.true((await storedBytes(store)) < 2_000);
-});
+    t.true((await cache.get('text')) === text && bytes.equals(await cache.get('bytes')));
+    t.false(await cache.set('text', 'x'.repeat(2 * mebibyte)));
+    t.is(await cache.get('text'), undefined);
+    t.true(await cache.delete('bytes'));
+    t.like(await cache.stats(), { entries: 0 });
+    t.true((await storedBytes(store)) < 2_000);
+  },
+);
 
-onEachStore('an invalidation commits with its transaction, or not at all', async (t, store) => {
-  const cache = cacheOf(store);
-  await setAll(cache, ['a', 'b'], 10, { tags: ['product', 'shop'] });
-  await setAll(cache, ['c', 'd'], 10, { tags: ['shop'] });
-  const change = (isWrong) =>
-    store.transaction(async (tx) => {
-      await cache.invalidate('product', { tx });
-      t.true(await cache.delete('c', { tx }));
-      t.is(await hitsOf(cache, ['a', 'b', 'c', 'd']), 4);
-      if (isWrong) throw new Error('no stock');
-    });
+onEachStore(
+  'invalidate() and delete() with tx take effect only if the transaction commits',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    await setAll(cache, ['a', 'b'], 10, { tags: ['product', 'shop'] });
+    await setAll(cache, ['c', 'd'], 10, { tags: ['shop'] });
+    const change = (isWrong) =>
+      store.transaction(async (tx) => {
+        await cache.invalidate('product', { tx });
+        t.true(await cache.delete('c', { tx }));
+        t.is(await hitsOf(cache, ['a', 'b', 'c', 'd']), 4);
+        if (isWrong) throw new Error('no stock');
+      });
 
-  await t.throwsAsync(change(true), { message: 'no stock' });
-  await change(false);
+    await t.throwsAsync(change(true), { message: 'no stock' });
+    await change(false);
 
-  t.deepEqual([await hitsOf(cache, ['a', 'b', 'c']), await hitsOf(cache, ['d'])], [0, 1]);
-  await cache.set('b', 'new', { tags: ['product'] });
-  t.deepEqual([await cache.get('a'), await cache.get('b')], [undefined, 'new']);
-});
+    t.deepEqual([await hitsOf(cache, ['a', 'b', 'c']), await hitsOf(cache, ['d'])], [0, 1]);
+    await cache.set('b', 'new', { tags: ['product'] });
+    t.deepEqual([await cache.get('a'), await cache.get('b')], [undefined, 'new']);
+  },
+);
 
-onEachStore('a load that began before a change is neither cached nor shared', async (t, store) => {
-  const [cache, other] = [cacheOf(store), cacheOf(store)];
-  const changes = {
-    delete: (key) => other.delete(key),
-    invalidate: (key) => other.invalidate(key),
-    transaction: (key) => store.transaction((tx) => other.invalidate(key, { tx })),
-    clear: () => other.clear(),
-  };
+onEachStore(
+  'a load that started before a delete, invalidation or clear is neither cached nor shared with later callers',
+  async (t, store) => {
+    const [cache, other] = [cacheOf(store), cacheOf(store)];
+    const changes = {
+      delete: (key) => other.delete(key),
+      invalidate: (key) => other.invalidate(key),
+      transaction: (key) => store.transaction((tx) => other.invalidate(key, { tx })),
+      clear: () => other.clear(),
+    };
 
-  for (const [name, change] of Object.entries(changes)) {
-    for (const isLoadedAgain of [false, true]) {
-      const key = `${name}/${isLoadedAgain}`;
-      const [began, old] = [gate(), gate<string>()];
-      const first = cache.getOrLoad(key, () => began.open() ?? old, { tags: [key] });
-      await began;
-      await change(key);
-      if (isLoadedAgain) t.is(await cache.getOrLoad(key, () => 'new', { tags: [key] }), 'new');
-      old.open('old');
+    for (const [name, change] of Object.entries(changes)) {
+      for (const isLoadedAgain of [false, true]) {
+        const key = `${name}/${isLoadedAgain}`;
+        const [began, old] = [gate(), gate<string>()];
+        const first = cache.getOrLoad(key, () => began.open() ?? old, { tags: [key] });
+        await began;
+        await change(key);
+        if (isLoadedAgain) t.is(await cache.getOrLoad(key, () => 'new', { tags: [key] }), 'new');
+        old.open('old');
 
-      t.is(await first, 'old');
-      t.is(await other.get(key), isLoadedAgain ? 'new' : undefined, key);
+        t.is(await first, 'old');
+        t.is(await other.get(key), isLoadedAgain ? 'new' : undefined, key);
+      }
     }
-  }
-});
+  },
+);
 
-onEachStore('the writes of a handle happen in the order of their calls', async (t, store) => {
+onEachStore('the writes of one cache handle are applied in call order', async (t, store) => {
   const cache = cacheOf(store, 8 * mebibyte);
   const large = 'x'.repeat(800_000);
 
@@ -167,7 +179,7 @@ onEachStore(
   },
 );
 
-onEachStore('caches whose names begin alike are apart', async (t, store) => {
+onEachStore('caches whose names share a prefix do not affect each other', async (t, store) => {
   const caches = nestedNamespaces.map((name) => openCache(store, name, { bytesMax: mebibyte }));
   await Promise.all(caches.map((cache) => cache.set('k', cache.name, { tags: ['t'] })));
 

@@ -1,4 +1,7 @@
-/** A sweep of a cache that is far larger than its pages and its pool. */
+/**
+ * Tests eviction passes over a cache that has far more entries than a pass reads in one page or
+ * keeps in its pool of eviction candidates.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { StoreCache } from '../../../src/features/cache/cache.js';
@@ -22,7 +25,10 @@ function withEntries(store, entries) {
   return new Proxy({}, { get });
 }
 
-/** With 900 entries, it is just before its first sweep. Scans stop after `scans.allowed` records. */
+/**
+ * Fills a cache. With 900 entries, it is just short of its first eviction pass. Scans pause after
+ * `scans.allowed` records.
+ */
 async function filled(t, keyOf = orders.rising, count = 900) {
   const store = await storeOf(t);
   const scans = { read: 0, passes: 0, allowed: Infinity, isHanging: false };
@@ -42,7 +48,7 @@ async function filled(t, keyOf = orders.rising, count = 900) {
 }
 
 for (const [order, keyOf] of Object.entries(orders)) {
-  test(`an eviction pass evicts the oldest entries, even beyond its pool (${order} keys) @slow`, async (t) => {
+  test(`an eviction pass evicts the oldest entries, even if they exceed its candidate pool (${order} keys) @slow`, async (t) => {
     const { cache, keys } = await filled(t, keyOf);
 
     for (const key of keysOf('k', 4)) await setAll(cache, [key], 4_500).then(() => cache.stats());
@@ -55,7 +61,7 @@ for (const [order, keyOf] of Object.entries(orders)) {
   });
 }
 
-test('removals overtake a set that is waiting for space, unless they affect its entry @slow', async (t) => {
+test("removals don't wait for a set() that is waiting for space, unless they affect its entry @slow", async (t) => {
   const { cache, keys, scans } = await filled(t);
   const options = { timeoutMs: 20_000 };
   scans.allowed = 0;
@@ -101,7 +107,7 @@ test('overwrites of a large value evict nothing from a cache that is 60% full @s
 test('a large write gets space while other handles keep overwriting their keys @slow', (t) =>
   virtually(
     async ({ on, cache }) => {
-      // The cache is 78% full, so the sweeps of the other handles evict nothing.
+      // The cache is 78% full, so the other handles' eviction passes evict nothing.
       await setAll(cache, keysOf('cold', 62), 900);
       let isDone = false;
       const overwrite = (name) =>
@@ -119,7 +125,7 @@ test('a large write gets space while other handles keep overwriting their keys @
     { bytesMax: 100_000 },
   ));
 
-test('an eviction pass that resumes after another took over frees no space for later writes @slow', async (t) => {
+test('an eviction pass that resumes after another handle took over evicts no live entries @slow', async (t) => {
   const { store, cache, keys, scans } = await filled(t, orders.rising, 50);
   const other = cacheOf(store, bytesMax);
   scans.allowed = 0;
@@ -133,7 +139,7 @@ test('an eviction pass that resumes after another took over frees no space for l
   t.is(await hitsOf(cache, keys), keys.length);
 });
 
-test('in a flood of writes, an eviction pass finishes without a second scan @slow', async (t) => {
+test('under heavy write pressure, an eviction pass finishes without a second scan @slow', async (t) => {
   const { store, cache, scans } = await filled(t, orders.falling);
 
   await setAll(cache, ['0'], 55_000);
@@ -161,7 +167,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
   });
 }
 
-test('the claims of a burst of misses do not evict each other @slow', async (t) => {
+test('in a burst of misses, the load locks of the keys rarely evict each other @slow', async (t) => {
   const cache = new StoreCache(await storeOf(t), 'c', { bytesMax: 20_000, storeWaitMs: 60_000 });
   const keys = keysOf('k', 500);
 
@@ -169,11 +175,11 @@ test('the claims of a burst of misses do not evict each other @slow', async (t) 
 
   const { entries, evictions } = await cache.stats();
   t.true(entries > 100, `${entries} entries`);
-  // A sweep makes room for the values that wait just then, which may cost a few claims.
+  // An eviction pass frees space for the values that are waiting, which may evict a few load locks.
   t.true(evictions < entries / 10, `${evictions} evictions`);
 });
 
-test('a burst of misses that nearly fills the cache is cached whole @slow', async (t) => {
+test('a burst of misses that nearly fills the cache is cached completely @slow', async (t) => {
   const [cache, keys] = [cacheOf(await storeOf(t), 100_000), keysOf('k', 530)];
 
   await Promise.all(keys.map((key, at) => cache.getOrLoad(key, () => at)));
@@ -181,7 +187,7 @@ test('a burst of misses that nearly fills the cache is cached whole @slow', asyn
   t.is(await hitsOf(cache, keys), keys.length);
 });
 
-test('a set that finds no space returns, even with a removal queued behind it @slow', async (t) => {
+test('a set() that finds no space returns false, even with a removal queued behind it @slow', async (t) => {
   const cache = cacheOf(await storeOf(t, { storeBytesMax: 2 ** 20 }), 2 ** 24, {
     timeoutMs: 10_000,
   });

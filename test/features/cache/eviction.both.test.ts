@@ -1,4 +1,7 @@
-/** The bound of a cache, and which entries give way to it. */
+/**
+ * Tests that a cache stays within its size limit, and which entries it evicts to do so. A handle is
+ * one result of `openCache`, and usually represents a separate process.
+ */
 import { StoreCache } from '../../../src/features/cache/cache.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
@@ -10,40 +13,46 @@ import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from 
 
 const bytesMax = 200_000;
 
-/** In small bursts, as an application writes. */
+/** Writes `count` entries in small bursts, as an application would. */
 async function flood(cache, prefix: string, count: number, options = {}): Promise<void> {
   for (const part of keysOf(prefix, count / 10))
     await setAll(cache, keysOf(`${part}/`, 10), 1_000, options);
 }
 
-test.serial('entries that another handle has read outlast a scan @slow', async (t) => {
-  const store = await storeOf(t);
-  const [writer, reader] = [cacheOf(store, bytesMax), cacheOf(store, bytesMax)];
-  const [popular, unread] = [keysOf('popular', 20), keysOf('unread', 20)];
-  await setAll(writer, popular, 1_000, { tags: ['shop'] });
-  await setAll(writer, unread);
-  await flood(writer, 'before', 100);
+test.serial(
+  'entries that another handle reads often survive a flood of entries that are never read @slow',
+  async (t) => {
+    const store = await storeOf(t);
+    const [writer, reader] = [cacheOf(store, bytesMax), cacheOf(store, bytesMax)];
+    const [popular, unread] = [keysOf('popular', 20), keysOf('unread', 20)];
+    await setAll(writer, popular, 1_000, { tags: ['shop'] });
+    await setAll(writer, unread);
+    await flood(writer, 'before', 100);
 
-  for (const _ of [1, 2, 3]) {
-    await hitsOf(reader, popular);
-    await reader.stats();
-  }
-  await flood(writer, 'scan', 250);
+    for (const _ of [1, 2, 3]) {
+      await hitsOf(reader, popular);
+      await reader.stats();
+    }
+    await flood(writer, 'scan', 250);
 
-  t.deepEqual([await hitsOf(writer, popular), await hitsOf(writer, unread)], [20, 0]);
-});
+    t.deepEqual([await hitsOf(writer, popular), await hitsOf(writer, unread)], [20, 0]);
+  },
+);
 
-soak('entries that were popular once leave in time', async (t) => {
-  const cache = cacheOf(await storeOf(t), bytesMax / 4);
-  const old = keysOf('old', 30);
-  await setAll(cache, old);
-  for (const _ of [1, 2, 3, 4]) await hitsOf(cache, old).then(() => cache.stats());
+soak(
+  'entries that are no longer read are eventually evicted, even if they were once popular',
+  async (t) => {
+    const cache = cacheOf(await storeOf(t), bytesMax / 4);
+    const old = keysOf('old', 30);
+    await setAll(cache, old);
+    for (const _ of [1, 2, 3, 4]) await hitsOf(cache, old).then(() => cache.stats());
 
-  await flood(cache, 'new', 160);
+    await flood(cache, 'new', 160);
 
-  t.is(await hitsOf(cache, old), 0);
-  t.is(await hitsOf(cache, keysOf('new15/', 10)), 10);
-});
+    t.is(await hitsOf(cache, old), 0);
+    t.is(await hitsOf(cache, keysOf('new15/', 10)), 10);
+  },
+);
 
 const garbage = {
   replaced: (cache, keys) => setAll(cache, keys),
@@ -59,21 +68,24 @@ const garbage = {
 };
 
 for (const [name, write] of Object.entries(garbage)) {
-  test.serial(`no entry is evicted because of the space of ${name} entries`, async (t) => {
-    const pass = freezeWallClock(t);
-    const cache = cacheOf(await storeOf(t), bytesMax);
-    const cold = keysOf('cold', 40);
-    await setAll(cache, cold);
+  test.serial(
+    `the space that ${name} entries occupied does not cause live entries to be evicted`,
+    async (t) => {
+      const pass = freezeWallClock(t);
+      const cache = cacheOf(await storeOf(t), bytesMax);
+      const cold = keysOf('cold', 40);
+      await setAll(cache, cold);
 
-    for (const round of keysOf('/', 8)) await write(cache, keysOf('hot', 50), round, pass);
+      for (const round of keysOf('/', 8)) await write(cache, keysOf('hot', 50), round, pass);
 
-    t.is(await hitsOf(cache, cold), cold.length);
-    t.like(await cache.stats(), { evictions: 0 });
-  });
+      t.is(await hitsOf(cache, cold), cold.length);
+      t.like(await cache.stats(), { evictions: 0 });
+    },
+  );
 }
 
 const large = {
-  'a handle that ends at once': async (store, value) => {
+  'an overwrite by a handle that exits immediately': async (store, value) => {
     let isOpen = true;
     const closing = new Proxy(store, {
       get: (_, name) => (isOpen ? store[name].bind(store) : () => new Promise(() => {})),
@@ -81,7 +93,7 @@ const large = {
     await cacheOf(closing, bytesMax).set('large', value);
     isOpen = false;
   },
-  async 'a slow transaction'(store, value, cache) {
+  async 'a delete in a slow transaction'(store, value, cache) {
     await cache.set('large', value);
     await store.transaction(async (tx) => {
       await cache.delete('large', { tx });
@@ -131,55 +143,64 @@ soak('a handle that only reads also lowers the size limit', async (t) => {
   await t.notThrowsAsync(until(async () => (await storedBytes(store)) <= 20_000));
 });
 
-test.serial('a cache gives way before the store is full', async (t) => {
-  const store = await storeOf(t, { storeBytesMax: bytesMax });
-  const cache = cacheOf(store, 32 * mebibyte);
+test.serial(
+  'a cache shrinks as other data grows, so that the store does not fill up',
+  async (t) => {
+    const store = await storeOf(t, { storeBytesMax: bytesMax });
+    const cache = cacheOf(store, 32 * mebibyte);
 
-  for (const round of keysOf('round', 15)) {
-    await flood(cache, round, 20);
-    await store.set(`order/${round}`, 'x'.repeat(10_000));
-  }
+    for (const round of keysOf('round', 15)) {
+      await flood(cache, round, 20);
+      await store.set(`order/${round}`, 'x'.repeat(10_000));
+    }
 
-  t.true((await storedBytes(store)) < 50_000);
-  t.is(await hitsOf(cache, keysOf('round141/', 10)), 10);
-});
+    t.true((await storedBytes(store)) < 50_000);
+    t.is(await hitsOf(cache, keysOf('round141/', 10)), 10);
+  },
+);
 
-test.serial('in a full store, removals work and loads are not cached', async (t) => {
-  const store = await storeOf(t, { storeBytesMax: 50_000 });
-  const errors = [];
-  // As on etcd, the cache cannot see that the store fills up.
-  const blind = new Proxy(store, {
-    get: (_, name) =>
-      ['status', 'storeSize'].includes(name) ? undefined : store[name].bind(store),
-  });
-  const cache = cacheOf(blind, mebibyte, { onError: ({ code }) => errors.push(code) });
-  await setAll(cache, ['a', 'b', 'c'], 10, { tags: ['t'] });
-  await store.atomic().set('order', 'x'.repeat(55_000)).commit({ reserveBytes: 60_000 });
+test.serial(
+  'in a full store, removals work, and getOrLoad() returns values without caching them',
+  async (t) => {
+    const store = await storeOf(t, { storeBytesMax: 50_000 });
+    const errors = [];
+    // Hide the store's size from the cache, as on etcd.
+    const blind = new Proxy(store, {
+      get: (_, name) =>
+        ['status', 'storeSize'].includes(name) ? undefined : store[name].bind(store),
+    });
+    const cache = cacheOf(blind, mebibyte, { onError: ({ code }) => errors.push(code) });
+    await setAll(cache, ['a', 'b', 'c'], 10, { tags: ['t'] });
+    await store.atomic().set('order', 'x'.repeat(55_000)).commit({ reserveBytes: 60_000 });
 
-  const [refused, ...others] = [cache.set('d', 1), cache.stats(), cache.delete('a')];
+    const [refused, ...others] = [cache.set('d', 1), cache.stats(), cache.delete('a')];
 
-  t.is(await codeOf(refused), 'RAFT_OVERLOADED');
-  t.like(await Promise.all(others), { 1: true });
-  t.is(await cache.getOrLoad('e', () => 'loaded'), 'loaded');
-  t.deepEqual([await hitsOf(cache, ['a', 'd', 'e']), errors.at(-1)], [0, 'RAFT_OVERLOADED']);
-  await cache.invalidate('t');
-  t.is(await hitsOf(cache, ['b', 'c']), 0);
-  await cache.clear();
-  t.is(await store.count(), 1);
-});
+    t.is(await codeOf(refused), 'RAFT_OVERLOADED');
+    t.like(await Promise.all(others), { 1: true });
+    t.is(await cache.getOrLoad('e', () => 'loaded'), 'loaded');
+    t.deepEqual([await hitsOf(cache, ['a', 'd', 'e']), errors.at(-1)], [0, 'RAFT_OVERLOADED']);
+    await cache.invalidate('t');
+    t.is(await hitsOf(cache, ['b', 'c']), 0);
+    await cache.clear();
+    t.is(await store.count(), 1);
+  },
+);
 
-test.serial('a burst of writes beyond the limit is rejected, but deletes are not', async (t) => {
-  const limits = { ...cacheLimits, waitingBytesMax: 10_000 };
-  const cache = new StoreCache(await storeOf(t), 'c', { bytesMax }, limits);
+test.serial(
+  'set() fails with RAFT_OVERLOADED when too many bytes are queued, but delete() still works',
+  async (t) => {
+    const limits = { ...cacheLimits, waitingBytesMax: 10_000 };
+    const cache = new StoreCache(await storeOf(t), 'c', { bytesMax }, limits);
 
-  const writes = keysOf('k', 10).map((key) => codeOf(cache.set(key, 'x'.repeat(1_000))));
+    const writes = keysOf('k', 10).map((key) => codeOf(cache.set(key, 'x'.repeat(1_000))));
 
-  t.true(await cache.delete('k0'));
-  t.deepEqual(new Set(await Promise.all(writes)), new Set([undefined, 'RAFT_OVERLOADED']));
-  t.true(await cache.set('k9', 1));
-});
+    t.true(await cache.delete('k0'));
+    t.deepEqual(new Set(await Promise.all(writes)), new Set([undefined, 'RAFT_OVERLOADED']));
+    t.true(await cache.set('k9', 1));
+  },
+);
 
-soak('the smallest store and the longest keys still make progress', async (t) => {
+soak('a cache works with very small store limits and with very long names and keys', async (t) => {
   const store = await storeOf(t, { entryBytesMax: 8_192, valueBytesMax: 2_048 });
   const cache = openCache(store, '/'.repeat(128), { bytesMax: 100_000 });
   const keys = keysOf('€'.repeat(100), 300);
@@ -217,7 +238,7 @@ soak('a cache reclaims the space of manually deleted entries', async (t) => {
   t.is(await hitsOf(cache, keysOf('new0/', 10)), 10);
 });
 
-soak('handles that each write one entry leave the capacity available for entries', async (t) => {
+soak("100 handles that each write one entry do not tie up the cache's capacity", async (t) => {
   const store = await storeOf(t);
   const keys = keysOf('k', 100);
 

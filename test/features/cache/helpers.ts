@@ -1,4 +1,4 @@
-/** What the tests of the cache share. */
+/** Provides the stores, caches and measurements that the cache tests share. */
 import { openCache } from '../../../src/features/cache/index.js';
 import { openStore } from '../../../src/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
@@ -6,21 +6,23 @@ import { codecs } from '../../../src/protocol/codecs.js';
 
 export const mebibyte = 2 ** 20;
 
-/** The wait of `getOrLoad` must not end because the machine is busy. */
+/**
+ * A long `storeWaitMs`, so that `getOrLoad` doesn't stop waiting just because the machine is busy.
+ */
 export const patient = { storeWaitMs: 60_000 };
 
 export function cacheOf(store, bytesMax = mebibyte, options = {}) {
   return openCache(store, 'c', { bytesMax, ...patient, ...options });
 }
 
-/** A store in this thread, which closes with its test. */
+/** Opens a store on this thread, and closes it after the test. */
 export async function storeOf(t, options = {}) {
   const store = await openStore({ size: 1, threads: 0, requestTimeoutMs: 60_000, ...options });
   t.teardown(() => store.close());
   return store;
 }
 
-/** What the keys of all caches add to `storeBytes`, at one revision. It asks no cache. */
+/** Measures how much all caches add to `storeBytes` at one revision, without asking any cache. */
 export async function storedBytes(store): Promise<number> {
   const { encode } = codecs[store.info().codec];
   let bytes = 0;
@@ -38,7 +40,7 @@ export function setAll(cache, keys: string[], bytes = 1_000, options = {}): Prom
   return Promise.all(keys.map((key) => cache.set(key, key.padEnd(bytes, '.'), options)));
 }
 
-/** How many of these keys are hits. */
+/** Returns how many of the keys are cache hits. */
 export async function hitsOf(cache, keys: string[]): Promise<number> {
   const values = await Promise.all(keys.map((key) => cache.get(key)));
   return values.filter((value) => value !== undefined).length;

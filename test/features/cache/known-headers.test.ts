@@ -12,7 +12,7 @@ import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { cacheOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.js';
 
-/** Wraps a store, and notes the entries whose values a scan or `entry` returns. */
+/** Wraps a store, and records the entries whose values a scan or `entry` returns. */
 function observed(store, { dropsArguments = false } = {}) {
   const read: string[] = [];
   const note = (entry) => {
@@ -96,7 +96,7 @@ for (const [name, { bytes, ...options }] of Object.entries(cases)) {
   });
 }
 
-test('a full cache of large values reads each about once, and keeps its limit @slow', async (t) => {
+test('a full cache of large values reads each value at most about once, and stays within its size limit @slow', async (t) => {
   const store = await storeOf(t);
   const { read, wrapper } = observed(store);
   const cache = new StoreCache(wrapper, 'c', { bytesMax: 200_000 });

@@ -1,4 +1,7 @@
-/** `getOrLoad` among several processes, and when the store or a load fails. Time is virtual. */
+/**
+ * Tests `getOrLoad` with several processes and tags, and when the store or the load function fails.
+ * Most tests run in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak, test } from '../../support/soak.js';
 import { codeOf, gate } from '../queue/helpers.js';
@@ -6,7 +9,7 @@ import { cacheOf, keysOf, storeOf, virtually } from './helpers.js';
 
 const never = () => new Promise(() => {});
 
-/** A load that takes a time, and counts its calls. */
+/** Returns a load function that takes `ms` and counts its calls. */
 function slow(ms: number, result: (call: number) => unknown = (call) => call) {
   const load = async () => {
     const call = ++load.calls;
@@ -22,18 +25,20 @@ async function timed(promise: Promise<unknown>): Promise<[unknown, number]> {
   return [await promise, Date.now() - startMs];
 }
 
-test.serial('of all callers in all processes, one loads', (t) =>
-  virtually(async ({ on, cache, store }) => {
-    const load = slow(5_000);
-    const callers = (own) =>
-      Promise.all([0, 0, 100, 4_000].map((ms) => sleep(ms).then(() => own.getOrLoad('k', load))));
+test.serial(
+  'concurrent getOrLoad() calls in several processes run the load function only once',
+  (t) =>
+    virtually(async ({ on, cache, store }) => {
+      const load = slow(5_000);
+      const callers = (own) =>
+        Promise.all([0, 0, 100, 4_000].map((ms) => sleep(ms).then(() => own.getOrLoad('k', load))));
 
-    const values = await Promise.all(keysOf('p', 3).map((name) => on(name, callers)));
+      const values = await Promise.all(keysOf('p', 3).map((name) => on(name, callers)));
 
-    t.deepEqual([values.flat(), load.calls], [Array(12).fill(1), 1]);
-    t.is(await cache.get('k'), 1);
-    t.is((await store.entry('balsa-cache/v1/c/e/k')).leaseId, undefined);
-  }),
+      t.deepEqual([values.flat(), load.calls], [Array(12).fill(1), 1]);
+      t.is(await cache.get('k'), 1);
+      t.is((await store.entry('balsa-cache/v1/c/e/k')).leaseId, undefined);
+    }),
 );
 
 test.serial(
@@ -51,7 +56,7 @@ test.serial(
     }),
 );
 
-soak('after loadWaitMs a second load runs, and fills the key', (t) =>
+soak('if a load hangs for loadWaitMs, another process loads and caches the value', (t) =>
   virtually(
     async ({ on, cache }) => {
       const began = gate();
@@ -87,7 +92,7 @@ test.serial('hung loads never block a key permanently @slow', (t) =>
   ),
 );
 
-soak('a burst that takes longer than storeWaitMs is cached', (t) =>
+soak('a burst of misses is cached completely, even if it takes longer than storeWaitMs', (t) =>
   virtually(
     async ({ cache }) => {
       const keys = keysOf('k', 12_000);
@@ -115,38 +120,41 @@ test.serial('callers that share a load get copies of its value', async (t) => {
   }
 });
 
-test.serial('while the store is down, callers get their values in time @slow', async (t) => {
-  const errors = new Set();
-  const onError = ({ code }) => errors.add(code);
+test.serial(
+  'while the store is down, getOrLoad() still returns loaded values promptly @slow',
+  async (t) => {
+    const errors = new Set();
+    const onError = ({ code }) => errors.add(code);
 
-  await virtually(
-    async ({ sim, on, cache }) => {
-      const [began, old] = [gate(), gate<string>()];
-      const filling = cache.getOrLoad('k', () => began.open() ?? old);
-      await began;
-      const waiting = on('other', (own) => own.getOrLoad('k', () => 'own'));
-      await sleep(100);
-      for (const node of sim.cluster.nodes) await sim.cluster.crash(node, { restart: false });
-      old.open('old');
-      const load = slow(10);
+    await virtually(
+      async ({ sim, on, cache }) => {
+        const [began, old] = [gate(), gate<string>()];
+        const filling = cache.getOrLoad('k', () => began.open() ?? old);
+        await began;
+        const waiting = on('other', (own) => own.getOrLoad('k', () => 'own'));
+        await sleep(100);
+        for (const node of sim.cluster.nodes) await sim.cluster.crash(node, { restart: false });
+        old.open('old');
+        const load = slow(10);
 
-      const missing = [1, 2].map(() => cache.getOrLoad('new', load));
-      const [values, ms] = await timed(Promise.all([filling, waiting, ...missing]));
+        const missing = [1, 2].map(() => cache.getOrLoad('new', load));
+        const [values, ms] = await timed(Promise.all([filling, waiting, ...missing]));
 
-      t.deepEqual(values, ['old', 'own', 1, 1]);
-      t.true(ms < 3_000, `${ms}`);
-      for (const node of sim.cluster.nodes) await sim.cluster.restart(node);
-      await sleep(10_000);
-      t.deepEqual([await cache.getOrLoad('new', load), await cache.get('new')], [2, 2]);
-    },
-    { onError },
-  );
+        t.deepEqual(values, ['old', 'own', 1, 1]);
+        t.true(ms < 3_000, `${ms}`);
+        for (const node of sim.cluster.nodes) await sim.cluster.restart(node);
+        await sleep(10_000);
+        t.deepEqual([await cache.getOrLoad('new', load), await cache.get('new')], [2, 2]);
+      },
+      { onError },
+    );
 
-  t.true(errors.has('RAFT_TIMEOUT'));
-});
+    t.true(errors.has('RAFT_TIMEOUT'));
+  },
+);
 
 test.serial(
-  'in a full store, the callers that come during a load share the next one',
+  'in a full store, the callers that arrive during a load share one further load',
   async (t) => {
     const store = await storeOf(t, { storeBytesMax: 10_000 });
     await store.atomic().set('order', 'x'.repeat(11_000)).commit({ reserveBytes: 20_000 });
@@ -162,7 +170,7 @@ test.serial(
     await refused;
     await cache.get('k');
     calls.push(cache.getOrLoad('k', () => ++loads));
-    // It takes the same way as the read of that call, so it cannot overtake that.
+    // This read follows the same path as that call's read, so it finishes after it.
     await cache.get('k');
     first.open(1);
 
@@ -170,22 +178,25 @@ test.serial(
   },
 );
 
-test.serial('a result that is not cached leaves no claim', async (t) => {
-  const cache = cacheOf(await storeOf(t), 10_000);
-  const large = 'x'.repeat(2_500);
+test.serial(
+  'a result that is too large, undefined or not cloneable is not cached and leaves no load lock',
+  async (t) => {
+    const cache = cacheOf(await storeOf(t), 10_000);
+    const large = 'x'.repeat(2_500);
 
-  t.is(await cache.getOrLoad('large', () => large), large);
-  t.is(await cache.getOrLoad('none', () => undefined), undefined);
-  t.is(await codeOf(cache.getOrLoad('wrong', () => ({ run() {} }))), 'RAFT_VALUE_NOT_CLONEABLE');
-  t.is(await cache.getOrLoad('null', () => null), null);
-  t.is(await cache.getOrLoad('null', () => 1), null);
-  t.is(await cache.getOrLoad('key', (key) => key), 'key');
+    t.is(await cache.getOrLoad('large', () => large), large);
+    t.is(await cache.getOrLoad('none', () => undefined), undefined);
+    t.is(await codeOf(cache.getOrLoad('wrong', () => ({ run() {} }))), 'RAFT_VALUE_NOT_CLONEABLE');
+    t.is(await cache.getOrLoad('null', () => null), null);
+    t.is(await cache.getOrLoad('null', () => 1), null);
+    t.is(await cache.getOrLoad('key', (key) => key), 'key');
 
-  t.like(await cache.stats(), { entries: 2, hits: 1, misses: 5, loads: 5, hitRatio: 1 / 6 });
-});
+    t.like(await cache.stats(), { entries: 2, hits: 1, misses: 5, loads: 5, hitRatio: 1 / 6 });
+  },
+);
 
 test.serial(
-  'a set during a load wins, and an aborted caller leaves the load running',
+  'a set() during a load wins over the loaded value, and aborting a caller does not cancel the load',
   async (t) => {
     const cache = cacheOf(await storeOf(t));
     const controller = new AbortController();
@@ -207,16 +218,19 @@ test.serial(
   },
 );
 
-test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
-  const cache = cacheOf(await storeOf(t));
-  const values = [];
+test.serial(
+  'getOrLoad() loads again if the cached entry lacks one of the requested tags',
+  async (t) => {
+    const cache = cacheOf(await storeOf(t));
+    const values = [];
 
-  for (const [at, tags] of [[], ['a'], ['b', 'a'], ['a'], []].entries()) {
-    values.push(await cache.getOrLoad('k', () => at, { tags }));
-  }
+    for (const [at, tags] of [[], ['a'], ['b', 'a'], ['a'], []].entries()) {
+      values.push(await cache.getOrLoad('k', () => at, { tags }));
+    }
 
-  t.deepEqual(values, [0, 1, 2, 2, 2]);
-});
+    t.deepEqual(values, [0, 1, 2, 2, 2]);
+  },
+);
 
 test.serial(
   'callers with different tags load once each, and any of the tags invalidates the entry',
@@ -237,16 +251,18 @@ test.serial(
     }),
 );
 
-test.serial('overlapping loads with different tags leave an entry for all callers', (t) =>
-  virtually(async ({ on }) => {
-    const load = slow(1_000);
-    const read = (tag, at) =>
-      on(tag, (own) => sleep(100 * at).then(() => own.getOrLoad('k', load, { tags: [tag] })));
+test.serial(
+  'overlapping loads with different tags leave one entry that is a hit for all callers',
+  (t) =>
+    virtually(async ({ on }) => {
+      const load = slow(1_000);
+      const read = (tag, at) =>
+        on(tag, (own) => sleep(100 * at).then(() => own.getOrLoad('k', load, { tags: [tag] })));
 
-    await Promise.all(['a', 'b', 'c'].map(read));
+      await Promise.all(['a', 'b', 'c'].map(read));
 
-    t.deepEqual(await Promise.all(['a', 'b', 'c'].map(read)), [3, 3, 3]);
-  }),
+      t.deepEqual(await Promise.all(['a', 'b', 'c'].map(read)), [3, 3, 3]);
+    }),
 );
 
 test.serial('a load does not inherit the tags of an invalidated entry', async (t) => {
@@ -272,7 +288,8 @@ test.serial('beyond 128 tags, an entry drops the tag that was added first', asyn
 });
 
 test.serial('inherited tags never prevent a value from being cached', async (t) => {
-  // An entry may take 1,000 bytes. Each tag takes about 120, so the claim or the value soon won't fit.
+  // An entry is limited to 1,000 bytes. Each tag takes about 120, so the load lock or the value
+  // soon exceeds that.
   const cache = cacheOf(await storeOf(t), 4_000);
 
   for (const length of [1, 500]) {

@@ -1,53 +1,59 @@
-/** Cache calls inside the callback of a transaction, or inside a `load` function. */
+/** Tests cache calls that are made inside a transaction callback or inside a `load` function. */
 import { codeOf, gate } from '../../api/suite/stage.js';
 import { onTextStores } from '../adapters/stores.js';
 import { cacheOf } from './helpers.js';
 
 const refused = 'RAFT_INVALID_OPTION';
 
-onTextStores('a load that asks for its own key is refused, in any handle', async (t, store) => {
-  const [cache, other] = [cacheOf(store), cacheOf(store)];
-  const signal = AbortSignal.timeout(20_000);
+onTextStores(
+  'a load function that requests its own key is rejected, even through another handle',
+  async (t, store) => {
+    const [cache, other] = [cacheOf(store), cacheOf(store)];
+    const signal = AbortSignal.timeout(20_000);
 
-  for (const inner of [cache, other]) {
-    const again = () => inner.getOrLoad('a', () => 1, { signal });
-    for (const load of [again, async () => again(), () => cache.getOrLoad('b', again)])
-      t.is(await codeOf(() => cache.getOrLoad('a', load)), refused, `${load}`);
-  }
-  t.is(await cache.getOrLoad('a', () => cache.getOrLoad('b', () => 2)), 2);
-});
-
-onTextStores('uncommitted data is neither cached nor shared', async (t, store) => {
-  const cache = cacheOf(store);
-  await store.set('price', 'committed');
-  const loads = {
-    direct: (tx) => () => tx.get('price'),
-    captured: () => () => 'uncommitted',
-    nested: (tx) => () => cache.getOrLoad('inner', () => tx.get('price')),
-  };
-
-  for (const [key, loadOf] of Object.entries(loads)) {
-    const [began, done] = [gate(), gate()];
-    const failing = codeOf(() =>
-      store.transaction(async (tx) => {
-        tx.set('price', 'uncommitted');
-        const load = () => done.opened.then(loadOf(tx));
-        throw await cache.getOrLoad(key, () => Promise.resolve(began.open()).then(load));
-      }),
-    );
-    await began.opened;
-    const waiting = cache.getOrLoad(key, () => store.get('price'));
-    await cache.get(key);
-    done.open();
-
-    t.deepEqual([await failing, await waiting], ['uncommitted', 'committed'], key);
-    t.is(await cache.get(key), 'committed');
-  }
-  t.is(await cache.get('inner'), undefined);
-});
+    for (const inner of [cache, other]) {
+      const again = () => inner.getOrLoad('a', () => 1, { signal });
+      for (const load of [again, async () => again(), () => cache.getOrLoad('b', again)])
+        t.is(await codeOf(() => cache.getOrLoad('a', load)), refused, `${load}`);
+    }
+    t.is(await cache.getOrLoad('a', () => cache.getOrLoad('b', () => 2)), 2);
+  },
+);
 
 onTextStores(
-  'uncommitted data of a later transaction is not cached by an outer load',
+  'a value loaded from uncommitted data is neither cached nor shared with other callers',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    await store.set('price', 'committed');
+    const loads = {
+      direct: (tx) => () => tx.get('price'),
+      captured: () => () => 'uncommitted',
+      nested: (tx) => () => cache.getOrLoad('inner', () => tx.get('price')),
+    };
+
+    for (const [key, loadOf] of Object.entries(loads)) {
+      const [began, done] = [gate(), gate()];
+      const failing = codeOf(() =>
+        store.transaction(async (tx) => {
+          tx.set('price', 'uncommitted');
+          const load = () => done.opened.then(loadOf(tx));
+          throw await cache.getOrLoad(key, () => Promise.resolve(began.open()).then(load));
+        }),
+      );
+      await began.opened;
+      const waiting = cache.getOrLoad(key, () => store.get('price'));
+      await cache.get(key);
+      done.open();
+
+      t.deepEqual([await failing, await waiting], ['uncommitted', 'committed'], key);
+      t.is(await cache.get(key), 'committed');
+    }
+    t.is(await cache.get('inner'), undefined);
+  },
+);
+
+onTextStores(
+  'uncommitted data is not cached even if its transaction begins after the outer load',
   async (t, store) => {
     const cache = cacheOf(store);
     const [asked, done] = [gate(), gate()];
@@ -81,24 +87,27 @@ onTextStores(
   },
 );
 
-onTextStores('transactions whose loads read through tx lose no update', async (t, store) => {
-  const cache = cacheOf(store);
-  const awaited = async (tx) => tx.set('n', (await cache.getOrLoad('n', () => tx.get('n'))) + 1);
-  const awaitedLater = async (tx) => {
-    const loading = cache.getOrLoad('n', () => tx.get('n'));
-    await store.count({ prefix: 'other' });
-    tx.set('n', (await loading) + 1);
-  };
-  await store.set('n', 0);
+onTextStores(
+  'transactions whose load functions read through tx lose no updates',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    const awaited = async (tx) => tx.set('n', (await cache.getOrLoad('n', () => tx.get('n'))) + 1);
+    const awaitedLater = async (tx) => {
+      const loading = cache.getOrLoad('n', () => tx.get('n'));
+      await store.count({ prefix: 'other' });
+      tx.set('n', (await loading) + 1);
+    };
+    await store.set('n', 0);
 
-  await Promise.all([1, 2, 3, 4].map(() => store.transaction(awaited)));
-  for (const _ of [1, 2]) await store.transaction(awaitedLater);
+    await Promise.all([1, 2, 3, 4].map(() => store.transaction(awaited)));
+    for (const _ of [1, 2]) await store.transaction(awaitedLater);
 
-  t.deepEqual([await store.get('n'), await cache.get('n')], [6, undefined]);
-});
+    t.deepEqual([await store.get('n'), await cache.get('n')], [6, undefined]);
+  },
+);
 
 onTextStores(
-  'a load in a transaction is cached only if nothing it saw is outdated',
+  "a value loaded in a transaction is cached only if the transaction's reads are still current",
   async (t, store) => {
     const cache = cacheOf(store);
     await store.set('label', 'old');
@@ -125,74 +134,86 @@ onTextStores(
   },
 );
 
-onTextStores('transactions that have read a key share one load', async (t, store) => {
-  const cache = cacheOf(store);
-  const done = gate();
-  let loads = 0;
-  const load = () => done.opened.then(() => ++loads);
-  const order = (id: number) =>
-    store.transaction(async (tx) => {
-      await tx.get(`order/${id}`);
-      return await cache.getOrLoad('rate', load);
-    });
-
-  const orders = Promise.all([1, 2, 3, 4].map(order));
-  while ((await cache.stats()).misses < 4) await store.increment('polls');
-  done.open();
-
-  t.deepEqual(await orders, [1, 1, 1, 1]);
-});
-
-onTextStores('a load after a write is cached when that write commits', async (t, store) => {
-  const cache = cacheOf(store);
-  const endings = {
-    commit: () => undefined,
-    failure: () => Promise.reject(new Error('mine')),
-    overwrite: (tx) => tx.set('price', 'other'),
-    removal: (tx) => cache.delete('removal', { tx }),
-    'second load': () => cache.getOrLoad('second load', () => 'inside'),
-  };
-
-  for (const [key, end] of Object.entries(endings)) {
-    await codeOf(() =>
+onTextStores(
+  'concurrent transactions that have only read keys share one load',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    const done = gate();
+    let loads = 0;
+    const load = () => done.opened.then(() => ++loads);
+    const order = (id: number) =>
       store.transaction(async (tx) => {
-        tx.set('price', 'inside');
-        t.is(await cache.getOrLoad(key, () => 'inside'), 'inside');
-        t.is(await cache.get(key), undefined);
-        await end(tx);
-      }),
-    );
+        await tx.get(`order/${id}`);
+        return await cache.getOrLoad('rate', load);
+      });
 
-    const isCached = key === 'commit' || key === 'second load';
-    t.is(await cache.getOrLoad(key, () => 'outside'), isCached ? 'inside' : 'outside', key);
-  }
-});
+    const orders = Promise.all([1, 2, 3, 4].map(order));
+    while ((await cache.stats()).misses < 4) await store.increment('polls');
+    done.open();
 
-onTextStores('an invalidation without tx also takes effect at the commit', async (t, store) => {
-  const cache = cacheOf(store);
-  const page = () => cache.getOrLoad('page', () => store.get('product'), { tags: ['product'] });
-  await store.set('product', 'old');
-  const [invalidated, reloaded] = [gate(), gate()];
+    t.deepEqual(await orders, [1, 1, 1, 1]);
+  },
+);
 
-  const changing = store.transaction(async (tx) => {
-    tx.set('product', 'new');
-    await cache.invalidate('product');
-    invalidated.open();
-    await reloaded.opened;
-  });
-  await invalidated.opened;
-  t.is(await page(), 'old');
-  reloaded.open();
-  await changing;
+onTextStores(
+  "a value loaded after a transaction's write is cached only if that write commits unchanged",
+  async (t, store) => {
+    const cache = cacheOf(store);
+    const endings = {
+      commit: () => undefined,
+      failure: () => Promise.reject(new Error('mine')),
+      overwrite: (tx) => tx.set('price', 'other'),
+      removal: (tx) => cache.delete('removal', { tx }),
+      'second load': () => cache.getOrLoad('second load', () => 'inside'),
+    };
 
-  t.is(await page(), 'new');
-});
+    for (const [key, end] of Object.entries(endings)) {
+      await codeOf(() =>
+        store.transaction(async (tx) => {
+          tx.set('price', 'inside');
+          t.is(await cache.getOrLoad(key, () => 'inside'), 'inside');
+          t.is(await cache.get(key), undefined);
+          await end(tx);
+        }),
+      );
 
-onTextStores('a set or clear that a transaction awaits is refused', async (t, store) => {
-  const cache = cacheOf(store);
-  await cache.set('a', 1);
+      const isCached = key === 'commit' || key === 'second load';
+      t.is(await cache.getOrLoad(key, () => 'outside'), isCached ? 'inside' : 'outside', key);
+    }
+  },
+);
 
-  t.is(await codeOf(() => store.transaction(() => cache.set('a', 2))), refused);
-  t.is(await codeOf(() => store.transaction(() => cache.clear())), refused);
-  t.is(await cache.get('a'), 1);
-});
+onTextStores(
+  'invalidate() inside a transaction takes effect again at the commit, even without the tx option',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    const page = () => cache.getOrLoad('page', () => store.get('product'), { tags: ['product'] });
+    await store.set('product', 'old');
+    const [invalidated, reloaded] = [gate(), gate()];
+
+    const changing = store.transaction(async (tx) => {
+      tx.set('product', 'new');
+      await cache.invalidate('product');
+      invalidated.open();
+      await reloaded.opened;
+    });
+    await invalidated.opened;
+    t.is(await page(), 'old');
+    reloaded.open();
+    await changing;
+
+    t.is(await page(), 'new');
+  },
+);
+
+onTextStores(
+  'awaiting cache.set() or cache.clear() inside a transaction is rejected',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    await cache.set('a', 1);
+
+    t.is(await codeOf(() => store.transaction(() => cache.set('a', 2))), refused);
+    t.is(await codeOf(() => store.transaction(() => cache.clear())), refused);
+    t.is(await cache.get('a'), 1);
+  },
+);

@@ -1,4 +1,7 @@
-/** Caches the real classes of Sequelize and Mongoose, from test/projects/orms. No database runs. */
+/**
+ * Tests caching real Sequelize and Mongoose model instances, without a database. The packages are
+ * installed from test/projects/orms.
+ */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
@@ -35,7 +38,7 @@ async function checkCaching(t, find: () => unknown): Promise<void> {
   }
 }
 
-test.serial('a cached Sequelize row hides what its toJSON hides', async (t) => {
+test.serial('a cached Sequelize row omits the fields that its toJSON() omits', async (t) => {
   const { DataTypes, Model, Sequelize } = await load(t, 'sequelize');
   // The driver is only needed to connect.
   const sequelize = new Sequelize({ dialect: 'mysql', dialectModule: {} });
@@ -56,29 +59,32 @@ test.serial('a cached Sequelize row hides what its toJSON hides', async (t) => {
   await checkCaching(t, () => User.build({ ...row, avatar }, { include: 'friends', raw: true }));
 });
 
-test.serial('a cached Mongoose document hides what its transform hides', async (t) => {
-  const { Schema, Types, model } = await load(t, 'mongoose');
-  const toJSON = {
-    virtuals: true,
-    transform: (_, { passwordHash: __, ...visible }) => visible,
-  };
-  const login = new Schema({ site: String, passwordHash: String }, { toJSON, _id: false });
-  const fields = { passwordHash: String, createdAt: Date, balance: Types.Decimal128 };
-  const schema = new Schema({ ...fields, logins: [login], prefs: Map }, { toJSON });
-  const User = model('User', schema, 'users');
-  const find = () =>
-    User.hydrate({
-      _id: new Types.ObjectId('0123456789abcdef01234567'),
-      passwordHash: 'SECRET',
-      createdAt: new Date(0),
-      balance: Types.Decimal128.fromString('1.50'),
-      logins: [{ site: 'shop', passwordHash: 'SECRET' }],
-      prefs: { theme: 'dark' },
-    });
+test.serial(
+  'a cached Mongoose document omits the fields that its toJSON transform omits',
+  async (t) => {
+    const { Schema, Types, model } = await load(t, 'mongoose');
+    const toJSON = {
+      virtuals: true,
+      transform: (_, { passwordHash: __, ...visible }) => visible,
+    };
+    const login = new Schema({ site: String, passwordHash: String }, { toJSON, _id: false });
+    const fields = { passwordHash: String, createdAt: Date, balance: Types.Decimal128 };
+    const schema = new Schema({ ...fields, logins: [login], prefs: Map }, { toJSON });
+    const User = model('User', schema, 'users');
+    const find = () =>
+      User.hydrate({
+        _id: new Types.ObjectId('0123456789abcdef01234567'),
+        passwordHash: 'SECRET',
+        createdAt: new Date(0),
+        balance: Types.Decimal128.fromString('1.50'),
+        logins: [{ site: 'shop', passwordHash: 'SECRET' }],
+        prefs: { theme: 'dark' },
+      });
 
-  await checkCaching(t, find);
-  await checkCaching(t, () => {
-    const { _id, createdAt, logins, prefs } = find();
-    return { _id, createdAt, logins, prefs };
-  });
-});
+    await checkCaching(t, find);
+    await checkCaching(t, () => {
+      const { _id, createdAt, logins, prefs } = find();
+      return { _id, createdAt, logins, prefs };
+    });
+  },
+);

@@ -1,4 +1,4 @@
-/** Real processes that share a cache, and are killed. */
+/** Tests a cache that real processes share while some of them are killed. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import ava from 'ava';
@@ -33,7 +33,7 @@ for (const [name, test, openOf] of engines) {
     return { fleet, members, progress };
   };
 
-  test(`the size limit holds for four writers that are killed in turn (${name})`, async (t) => {
+  test(`the size limit holds while four processes write and are killed one after another (${name})`, async (t) => {
     const { fleet, members, progress } = await start(t, 4, 'flood');
     const sizes = [];
 
@@ -54,7 +54,7 @@ for (const [name, test, openOf] of engines) {
     t.true((await fleet.ask(members[0], 'stats')).evictions > 300);
   });
 
-  test(`nobody reads a value from before a transaction, across a kill (${name})`, async (t) => {
+  test(`no process reads a value that a transaction has invalidated, even if one is killed (${name})`, async (t) => {
     const { fleet, members, progress } = await start(t, 4, 'race');
     await progress(members);
 
@@ -65,7 +65,7 @@ for (const [name, test, openOf] of engines) {
     t.true((await fleet.ask(members[0], 'stats')).loads > 3);
   });
 
-  test(`four processes load each key once, also that of a killed loader (${name})`, async (t) => {
+  test(`four processes load each key once, including the key that a killed process was loading (${name})`, async (t) => {
     const { fleet, members } = await start(t, 5);
     const [first, ...others] = members;
     await fleet.ask(first, 'hang');
@@ -82,7 +82,7 @@ for (const [name, test, openOf] of engines) {
   });
 }
 
-ava.serial('a cache keeps no process alive, and lets none exit during a write', async (t) => {
+ava.serial('a cache does not keep a process alive, except while a write is pending', async (t) => {
   const url = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
   const program = `
     import { openStore } from ${url('../../../src/index.js')};

@@ -1,4 +1,7 @@
-/** Calls of a cache that meet at a bad moment. The generated programs have found these cases. */
+/**
+ * Tests race conditions between cache calls that the generated programs (test/generated/) have
+ * found.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openCache } from '../../../src/features/cache/index.js';
@@ -21,47 +24,56 @@ function delayed(store, meanwhile: () => unknown) {
   );
 }
 
-test.serial('a writer that is overtaken by another still finds space', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const open = (store) => openCache(store, 'c', { bytesMax: 1_500 });
-    const value = 'x'.repeat(100);
-    for (const key of 'abcd') await open(cluster).set(key, value);
-    let rival: Promise<boolean>;
-    const overtake = () => {
-      rival ??= open(cluster).set('e', 1);
-      return rival;
-    };
-    const cache = open(delayed(cluster, overtake));
+test.serial(
+  'set() succeeds even if another writer takes the space that it was freeing',
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const open = (store) => openCache(store, 'c', { bytesMax: 1_500 });
+      const value = 'x'.repeat(100);
+      for (const key of 'abcd') await open(cluster).set(key, value);
+      let rival: Promise<boolean>;
+      const overtake = () => {
+        rival ??= open(cluster).set('e', 1);
+        return rival;
+      };
+      const cache = open(delayed(cluster, overtake));
 
-    t.true(await cache.set('z', value));
+      t.true(await cache.set('z', value));
 
-    t.true(await rival);
-  });
-});
+      t.true(await rival);
+    });
+  },
+);
 
-test.serial('an aborted write that was never sent rejects with the reason', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const cache = openCache(cluster, 'c', { bytesMax: 10_000 });
-    const controller = new AbortController();
-    const { signal } = controller;
+test.serial(
+  "a write that is aborted before it is sent rejects with the signal's reason",
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const cache = openCache(cluster, 'c', { bytesMax: 10_000 });
+      const controller = new AbortController();
+      const { signal } = controller;
 
-    const calls = [cache.set('k', 1, { signal }), cache.clear({ signal })];
-    controller.abort(new Error('enough'));
+      const calls = [cache.set('k', 1, { signal }), cache.clear({ signal })];
+      controller.abort(new Error('enough'));
 
-    await Promise.all(calls.map((call) => t.throwsAsync(call, { is: signal.reason })));
-  });
-});
+      await Promise.all(calls.map((call) => t.throwsAsync(call, { is: signal.reason })));
+    });
+  },
+);
 
-test.serial('a caller that has shared the claim of a load waits only for loadWaitMs', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
+test.serial(
+  'a caller that joins a slow load waits only loadWaitMs before it loads the value itself',
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
 
-    const first = cache.getOrLoad('k', () => sleep(2_000, 'first'));
+      const first = cache.getOrLoad('k', () => sleep(2_000, 'first'));
 
-    t.is(await cache.getOrLoad('k', () => 'second'), 'second');
-    await first;
-  });
-});
+      t.is(await cache.getOrLoad('k', () => 'second'), 'second');
+      await first;
+    });
+  },
+);
 
 test.serial(
   'the result of a second load with an additional tag is invalidated by that tag',
@@ -92,19 +104,22 @@ test.serial('a writer finds space in a cache that holds only its own load lock',
   });
 });
 
-test.serial('writers that all see the same free space do not all take it @slow', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const caches = [...'abcdef'].map(() => openCache(cluster, 'c', { bytesMax: 10_000 }));
-    await caches[0].set('first', 1);
+test.serial(
+  'concurrent writers that all see the same free space do not exceed the size limit @slow',
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const caches = [...'abcdef'].map(() => openCache(cluster, 'c', { bytesMax: 10_000 }));
+      await caches[0].set('first', 1);
 
-    await Promise.all(caches.map((cache, at) => cache.set(`${at}`, 'x'.repeat(2_000))));
+      await Promise.all(caches.map((cache, at) => cache.set(`${at}`, 'x'.repeat(2_000))));
 
-    t.true((await storedBytes(cluster)) <= 10_000);
-  });
-});
+      t.true((await storedBytes(cluster)) <= 10_000);
+    });
+  },
+);
 
 test.serial(
-  'an entry that gets an unused tag during an eviction pass survives the pass @slow',
+  "an entry that reuses a tag during an eviction pass survives, although the pass evicts the tag's old entry @slow",
   async (t) => {
     await simulate(quietly, async ({ cluster }) => {
       const open = (store) => openCache(store, 'c', { bytesMax: 25_000 });

@@ -1,4 +1,4 @@
-/** A user's own test of a program with a cache, under `simulate`. */
+/** Tests applications that use a cache under `simulate`, as a user would test them. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,10 @@ import { soak, test } from '../../support/soak.js';
 const quickly = { seed: 1, faults: 'none', shrink: false };
 const pagesOf = (store, options = {}) => openCache(store, 'pages', { bytesMax: 4_000, ...options });
 
-/** Two processes read pages of a price, and one raises the price. Resolves to what they have read. */
+/**
+ * Two processes read cached pages that show a price, while a third raises it. Resolves to their
+ * reads.
+ */
 function shop(sim): Promise<unknown[]> {
   const read = async (store) => {
     const [pages, seen] = [pagesOf(store), []];
@@ -49,47 +52,53 @@ soak(
         runs.push(await shop(sim));
       });
 
-      // The first run surveys the calls.
+      // `simulate` first makes an extra run to find out which calls the program makes.
       t.is(runs.length, 3);
       t.deepEqual(runs[1], runs[2]);
     }
   },
 );
 
-soak('the timeouts of getOrLoad pass in virtual time, although nothing else waits', async (t) => {
-  await simulate(quickly, (sim) =>
-    sim.run('a', async (store) => {
-      const pages = pagesOf(store, { loadWaitMs: 60_000, storeWaitMs: 2_000 });
-      const eighths = async (key: string, ms: number) => {
-        const startMs = Date.now();
-        await pages.getOrLoad(key, () => 1);
-        return Math.floor((8 * (Date.now() - startMs)) / ms);
-      };
-      await new Promise((began) => pages.getOrLoad('k', () => new Promise(() => began())));
+soak(
+  'loadWaitMs and storeWaitMs expire in virtual time, even if no other timer is pending',
+  async (t) => {
+    await simulate(quickly, (sim) =>
+      sim.run('a', async (store) => {
+        const pages = pagesOf(store, { loadWaitMs: 60_000, storeWaitMs: 2_000 });
+        const eighths = async (key: string, ms: number) => {
+          const startMs = Date.now();
+          await pages.getOrLoad(key, () => 1);
+          return Math.floor((8 * (Date.now() - startMs)) / ms);
+        };
+        await new Promise((began) => pages.getOrLoad('k', () => new Promise(() => began())));
 
-      t.true([8, 9].includes(await eighths('k', 60_000)));
-      sim.cutOff('a');
-      t.true([8, 9].includes(await eighths('other', 2_000)));
-    }),
-  );
-});
+        t.true([8, 9].includes(await eighths('k', 60_000)));
+        sim.cutOff('a');
+        t.true([8, 9].includes(await eighths('other', 2_000)));
+      }),
+    );
+  },
+);
 
-soak('the timers of a cache do not hide a program that is stuck', async (t) => {
-  const { cause, message } = await failureOf({ ...quickly, stepsMax: 20_000 }, (sim) =>
-    sim.run('a', async (store) => {
-      const pages = pagesOf(store);
-      await pages.set('k', 1);
-      await pages.get('k');
-      await pages.getOrLoad('/', () => new Promise(() => {}));
-    }),
-  );
+soak(
+  "a cache's background timers do not prevent RAFT_SIMULATION_STUCK for a stuck application",
+  async (t) => {
+    const { cause, message } = await failureOf({ ...quickly, stepsMax: 20_000 }, (sim) =>
+      sim.run('a', async (store) => {
+        const pages = pagesOf(store);
+        await pages.set('k', 1);
+        await pages.get('k');
+        await pages.getOrLoad('/', () => new Promise(() => {}));
+      }),
+    );
 
-  t.is(cause.code, 'RAFT_SIMULATION_STUCK');
-  t.regex(message, /pages\.getOrLoad\('\/'\)/);
-  t.notRegex(message, /balsa-cache/);
-});
+    t.is(cause.code, 'RAFT_SIMULATION_STUCK');
+    t.regex(message, /pages\.getOrLoad\('\/'\)/);
+    t.notRegex(message, /balsa-cache/);
+  },
+);
 
-test('the page of a failed seed has the calls of a cache, and none of its keys', async (t) => {
+test("the HTML report of a failed seed shows the cache calls, but not the cache's internal keys", async (t) => {
   const page = join(directoryOf(t), 'page.html');
 
   await failureOf({ ...quickly, page }, async (sim) => {

@@ -1,6 +1,9 @@
 /**
- * Tests that caches stored in key layout 1 keep their entries and their size limit, and lose their
- * page directory. `fixtures/stored/` has each value in Latin-1, by codec.
+ * Tests that caches stored in key layout 1 keep their entries and their size limit when they are
+ * converted. The conversion deletes the page directory, the index that layout 1 used to track
+ * sizes.
+ *
+ * `fixtures/stored/` contains the stored values for each codec, encoded as Latin-1.
  */
 import { readFileSync } from 'node:fs';
 import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.js';
@@ -40,7 +43,7 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
     return { store, cache: openCache(store, 'pages/eu', { bytesMax: 20_000 }) };
   }
 
-  register(`keys of version 1 keep their meaning (${codec})`, async (t) => {
+  register(`entries stored in layout 1 keep their values, TTLs and tags (${codec})`, async (t) => {
     const { store, cache } = await inherit(t);
 
     t.like(await cache.stats(), { entries: 7, hits: 1 });
@@ -56,7 +59,7 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
   });
 
   // An entry that was just read may outlast a burst, so this test reads none.
-  register(`the chunks of version 1 are evicted (${codec})`, async (t) => {
+  register(`chunks stored in layout 1 are evicted (${codec})`, async (t) => {
     const { store, cache } = await inherit(t);
     const countChunks = () => store.count({ prefix: 'balsa-cache/v1/pages%2Feu/c/' });
     t.is(await countChunks(), 2);
@@ -66,17 +69,20 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
     t.is(await countChunks(), 0);
   });
 
-  register(`the first write deletes the page directory, and no entry (${codec})`, async (t) => {
-    const { store, cache } = await inherit(t);
-    const space = spaceOf(store, 'pages/eu');
-    t.is(await countDirectory(space), 9);
+  register(
+    `the first write deletes the page directory and keeps all entries (${codec})`,
+    async (t) => {
+      const { store, cache } = await inherit(t);
+      const space = spaceOf(store, 'pages/eu');
+      t.is(await countDirectory(space), 9);
 
-    await cache.set('new', 1);
+      await cache.set('new', 1);
 
-    t.is(await countDirectory(space), 0);
-    t.like(await cache.stats(), { entries: 8, evictions: 0 });
-    t.true((await UsageCounters.read(space)).allocatedBytes >= (await storedBytes(store)));
-  });
+      t.is(await countDirectory(space), 0);
+      t.like(await cache.stats(), { entries: 8, evictions: 0 });
+      t.true((await UsageCounters.read(space)).allocatedBytes >= (await storedBytes(store)));
+    },
+  );
 }
 
 async function countDirectory({ store, keys }): Promise<number> {
@@ -91,7 +97,7 @@ for (const [length, bytesMax] of [
   [128, 2_048],
 ]) {
   test.serial(
-    `a limit of ${bytesMax} bytes holds with a name of length ${length} @slow`,
+    `a cache stays within a limit of ${bytesMax} bytes with a name of length ${length} @slow`,
     async (t) => {
       const store = await storeOf(t);
       const cache = openCache(store, 'c'.repeat(length), { bytesMax });
@@ -151,19 +157,22 @@ test.serial('an overstated size in the page directory evicts no entry @slow', as
   t.is(await hitsOf(cache, keysOf('old', 60)), 60);
 });
 
-test.serial('a cache in a full store is converted and shrunk without a handle @slow', async (t) => {
-  const { store, space } = await withBothLayouts(t, { storeBytesMax: 80_000 });
-  const fill = async () => {
-    for (const key of keysOf('', 1_000)) await store.set(key, 0);
-  };
-  await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
+test.serial(
+  'shrinkCaches() converts and shrinks a cache in a full store, without the cache being opened @slow',
+  async (t) => {
+    const { store, space } = await withBothLayouts(t, { storeBytesMax: 80_000 });
+    const fill = async () => {
+      for (const key of keysOf('', 1_000)) await store.set(key, 0);
+    };
+    await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
 
-  await shrinkCaches(store, await usageOf(store));
+    await shrinkCaches(store, await usageOf(store));
 
-  const entries = await store.count({ prefix: `${space.keys.prefix}e/` });
-  t.true(entries > 30 && entries < 60, `${entries}`);
-  t.is(await countDirectory(space), 0);
-});
+    const entries = await store.count({ prefix: `${space.keys.prefix}e/` });
+    t.true(entries > 30 && entries < 60, `${entries}`);
+    t.is(await countDirectory(space), 0);
+  },
+);
 
 test.serial(
   'a conversion that is interrupted at any step is completed exactly once @slow',

@@ -1,4 +1,4 @@
-/** How the cache treats class instances and `toJSON`. */
+/** Tests how the cache copies class instances and applies their `toJSON` methods. */
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import fc from 'fast-check';
@@ -57,22 +57,25 @@ const values = {
   protoKey: () => Object.assign(JSON.parse('{"__proto__":{"a":1}}'), { user: new User() }),
 };
 
-test.serial('a miss, a shared load, a hit and a set have the JSON of the original', async (t) => {
-  const cache = cacheOf(await storeOf(t));
+test.serial(
+  'a cached value has the same JSON as the original after a miss, a shared load, a hit or a set()',
+  async (t) => {
+    const cache = cacheOf(await storeOf(t));
 
-  for (const [key, load] of Object.entries(values)) {
-    const misses = await Promise.all([cache.getOrLoad(key, load), cache.getOrLoad(key, load)]);
-    await cache.set(`set/${key}`, load());
-    const results = [...misses, await cache.get(key), await cache.get(`set/${key}`)];
+    for (const [key, load] of Object.entries(values)) {
+      const misses = await Promise.all([cache.getOrLoad(key, load), cache.getOrLoad(key, load)]);
+      await cache.set(`set/${key}`, load());
+      const results = [...misses, await cache.get(key), await cache.get(`set/${key}`)];
 
-    for (const result of results) {
-      t.is(JSON.stringify(result), JSON.stringify(load()), key);
-      t.deepEqual(result, results[2], key);
+      for (const result of results) {
+        t.is(JSON.stringify(result), JSON.stringify(load()), key);
+        t.deepEqual(result, results[2], key);
+      }
     }
-  }
-});
+  },
+);
 
-test.serial('a value that is too large to cache hides the same fields', async (t) => {
+test.serial('toJSON is also applied to a value that is too large to cache', async (t) => {
   const cache = cacheOf(await storeOf(t), 4_000);
   const id = 'x'.repeat(5_000);
 
@@ -130,7 +133,7 @@ test('a Buffer stays a Buffer, also inside the result of toJSON', (t) => {
   t.deepEqual(copied(new User(file)), { id: file, friend: undefined });
 });
 
-test('a cached Buffer has memory of its own', (t) => {
+test('a cached Buffer does not share its ArrayBuffer with other data', (t) => {
   t.is(copied(Buffer.from('hi')).buffer.byteLength, 2);
 });
 
@@ -179,7 +182,7 @@ test('toJSON is not called for the rest of a value that is already too large', (
   t.true(calls <= 100);
 });
 
-test('any mix of instances and JSON data keeps its JSON', (t) => {
+test('any mix of class instances and JSON data has the same JSON after it is copied', (t) => {
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
       { maxDepth: 4 },
@@ -198,22 +201,28 @@ test('any mix of instances and JSON data keeps its JSON', (t) => {
   );
 });
 
-test.serial('an instance with hidden state and no toJSON is rejected and not cached', async (t) => {
-  class Money {
-    #cents = 499;
-    get cents() {
-      return this.#cents;
+test.serial(
+  'an instance with private fields and no toJSON is rejected and not cached',
+  async (t) => {
+    class Money {
+      #cents = 499;
+      get cents() {
+        return this.#cents;
+      }
     }
-  }
-  const cache = cacheOf(await storeOf(t));
-  const rejection = { code: 'RAFT_VALUE_NOT_CLONEABLE', message: /^value\.id .*Money.*toJSON\(\)/ };
+    const cache = cacheOf(await storeOf(t));
+    const rejection = {
+      code: 'RAFT_VALUE_NOT_CLONEABLE',
+      message: /^value\.id .*Money.*toJSON\(\)/,
+    };
 
-  await t.throwsAsync(cache.set('k', { id: new Money() }), rejection);
-  await t.throwsAsync(
-    cache.getOrLoad('k', () => new User(new Money())),
-    rejection,
-  );
+    await t.throwsAsync(cache.set('k', { id: new Money() }), rejection);
+    await t.throwsAsync(
+      cache.getOrLoad('k', () => new User(new Money())),
+      rejection,
+    );
 
-  t.is(await cache.get('k'), undefined);
-  t.deepEqual(await cache.getOrLoad('k', () => [new Point()]), [{ x: 1 }]);
-});
+    t.is(await cache.get('k'), undefined);
+    t.deepEqual(await cache.getOrLoad('k', () => [new Point()]), [{ x: 1 }]);
+  },
+);

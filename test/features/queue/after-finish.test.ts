@@ -1,6 +1,6 @@
 /**
- * Tests a handler that keeps running after `job.finish`, when its worker loses the lease or the
- * store is closed.
+ * Tests a "finished" handler, which keeps running after `job.finish`, when its worker loses the
+ * lease or the store is closed.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,7 +10,9 @@ import { openStore } from '../../../src/index.js';
 import { until } from '../../support/until.js';
 import { gate, untilAbort, virtually } from './helpers.js';
 
-/** Resolves when the worker has lost its lease beside a handler that awaits `goOn`. */
+/**
+ * Starts a handler that finishes its job and awaits `goOn`, and then revokes the worker's lease.
+ */
 async function loseLease({ sim, on, queue }, options, goOn) {
   const [finished, log] = [gate(), []];
   const handler = async (job) => {
@@ -35,7 +37,7 @@ async function loseLease({ sim, on, queue }, options, goOn) {
   return { worker, log, id };
 }
 
-test('a finished handler keeps its slot when the lease is lost, and then frees it', (t) =>
+test('a finished handler keeps its concurrency slot after the lease is lost, until it returns', (t) =>
   virtually(async (world) => {
     const { worker, log } = await loseLease(world, {}, () => sleep(30_000));
     const { id } = await world.queue.add('second', { keepMs: 600_000 });
@@ -59,7 +61,7 @@ test('other slots keep working while a handler that called finish and lost its l
   }));
 
 for (const [when, waitMs] of Object.entries({ 'without a lease': 0, 'with a new lease': 10_000 })) {
-  test(`close ${when} waits for a finished handler, and stores its result`, (t) =>
+  test(`worker.close() ${when} waits for a finished handler, and stores its result`, (t) =>
     virtually(async (world) => {
       const { worker, log, id } = await loseLease(world, {}, () => sleep(30_000));
       if (waitMs > 0) await sleep(waitMs);
@@ -69,7 +71,7 @@ for (const [when, waitMs] of Object.entries({ 'without a lease': 0, 'with a new 
       t.is(await world.queue.result(id), 'of the handler');
     }));
 
-  test(`close ${when} aborts a finished handler after its timeout`, (t) =>
+  test(`worker.close() ${when} aborts a finished handler when timeoutMs expires`, (t) =>
     virtually(async (world) => {
       let signal: AbortSignal;
       const { worker, id } = await loseLease(world, {}, (job) => {

@@ -1,4 +1,7 @@
-/** What becomes of an attempt, under virtual time. */
+/**
+ * Tests how an attempt to run a job can end: retries, timeouts, `job.finish`, lost workers,
+ * closing, and the retention of failed jobs. The tests run in virtual time.
+ */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
@@ -7,7 +10,7 @@ import { codeOf, drainedSoon, gate, none, untilAbort, virtually } from './helper
 
 const ignore = () => {};
 
-test('the pauses between attempts double, with jitter, and block no other job', (t) =>
+test('the backoff between attempts doubles, has jitter, and does not block other jobs', (t) =>
   virtually(async ({ queue }) => {
     await queue.addMany(['a', 'b'], { attemptsMax: 4, backoffMs: 200 });
     await queue.add('fine');
@@ -27,7 +30,7 @@ test('the pauses between attempts double, with jitter, and block no other job', 
     t.is((await queue.jobs('failed')).jobs[0].error.message, 'a text');
   }));
 
-test('a job that is out of time frees its slot, and can no longer finish', (t) =>
+test('a job that times out frees its slot, and its finish() fails with RAFT_TIMEOUT', (t) =>
   virtually(async ({ queue, store }) => {
     const { id } = await queue.add('hangs', { timeoutMs: 100, attemptsMax: 1 });
     await queue.add('next');
@@ -44,7 +47,7 @@ test('a job that is out of time frees its slot, and can no longer finish', (t) =
     t.false(await store.has('effect'));
   }));
 
-test('finish counts once, however the handler treats it', (t) =>
+test('finish() commits at most once if it is called twice, late, without await, or around an exception', (t) =>
   virtually(async ({ queue, store }) => {
     const effect = (job) => job.finish((tx) => tx.increment(`effect/${job.data}`));
     const said = [];
@@ -67,7 +70,7 @@ test('finish counts once, however the handler treats it', (t) =>
     t.deepEqual(await queue.counts(), none);
   }));
 
-test('a job can add its successor under its own id, and each attempt has fresh data', (t) =>
+test('a job can add a successor with the same id, and each attempt gets a fresh copy of the data', (t) =>
   virtually(async ({ queue }) => {
     const data = { step: 1 };
     const adding = queue.add(data, { id: 'chain', backoffMs: 0 });
@@ -85,7 +88,7 @@ test('a job can add its successor under its own id, and each attempt has fresh d
     t.deepEqual(steps, [1, 1, 2]);
   }));
 
-test('a worker that has lost its job cannot finish it, and works again later', (t) =>
+test('a worker that has lost its lease cannot finish its job, but later runs new jobs', (t) =>
   virtually(async ({ sim, on, queue, store }) => {
     await queue.add('first');
     const [started, taken, refused, again] = [gate(), gate(), gate(), gate()];
@@ -112,7 +115,7 @@ test('a worker that has lost its job cannot finish it, and works again later', (
     t.deepEqual(errors, ['RAFT_LEASE_ENDED']);
   }));
 
-test('a long job stays with its worker, and one that kills workers fails alone @slow', (t) =>
+test('a job that crashes its workers fails without failing other jobs, and a long job is not taken over @slow', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await queue.addMany(['before', 'poison', 'after']);
     const done = [];
@@ -140,7 +143,7 @@ test('a long job stays with its worker, and one that kills workers fails alone @
     t.is(starts, 1);
   }));
 
-test('close waits for running jobs, and gives back those that have not begun', (t) =>
+test('worker.close() waits for running jobs, and returns claimed jobs that have not started', (t) =>
   virtually(async ({ queue }) => {
     await queue.addMany([1, 2, 3]);
     const seen = [];
@@ -166,7 +169,7 @@ test('close waits for running jobs, and gives back those that have not begun', (
     t.deepEqual(await queue.counts(), { ...none, waiting: 2 });
   }));
 
-test('the signal of close aborts a job, which another worker can claim immediately', (t) =>
+test('the signal of worker.close() aborts a running job, which is then available without backoff', (t) =>
   virtually(async ({ queue }) => {
     const { id } = await queue.add(1, { backoffMs: 60_000 });
     const started = gate();
@@ -178,7 +181,7 @@ test('the signal of close aborts a job, which another worker can claim immediate
     t.like(await queue.job(id), { state: 'waiting', attempts: 1, error: { code: 'RAFT_STOPPED' } });
   }));
 
-test('a job claim whose response is lost starts the job exactly once', (t) =>
+test("a job runs exactly once if the response to the worker's claim is lost", (t) =>
   virtually(async ({ sim, on, queue }) => {
     const [attempts, errors] = [[], []];
     const work = (own) => own.work((job) => attempts.push(job.attempt));
@@ -194,7 +197,7 @@ test('a job claim whose response is lost starts the job exactly once', (t) =>
     t.deepEqual([attempts, errors], [[1], ['unknown']]);
   }));
 
-test('a worker that reads its jobs again aborts one that the store no longer has @slow', (t) =>
+test('a worker that resynchronizes after a lost response aborts a job that is no longer in the store @slow', (t) =>
   virtually(async ({ sim, on, queue, store }) => {
     const [started, next] = [gate<AbortSignal>(), gate()];
     const handler = (job) => {
@@ -214,7 +217,7 @@ test('a worker that reads its jobs again aborts one that the store no longer has
     t.is(signal.reason?.message.startsWith('This worker no longer owns job'), true);
   }));
 
-test('only the newest failed jobs are kept', (t) =>
+test('only the newest failedMax failed jobs are kept', (t) =>
   virtually(async ({ store }) => {
     const queue = openQueue(store, 'q', { failedMax: 3 });
     await queue.addMany([1, 2, 3, 4, 5, 6, 7], { attemptsMax: 1 });
@@ -231,7 +234,7 @@ test('only the newest failed jobs are kept', (t) =>
     t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 3);
   }));
 
-test('a job with a generated id can add its successor, too', (t) =>
+test('a job with a generated id can add a successor with the same id in finish()', (t) =>
   virtually(async ({ queue }) => {
     await queue.add(1);
     const added = [];
@@ -245,7 +248,7 @@ test('a job with a generated id can add its successor, too', (t) =>
     t.deepEqual(added, [true, false]);
   }));
 
-test('many jobs that have lost two workers are all due within ten seconds @slow', (t) =>
+test('30 jobs that have crashed two workers are retried at times spread over ten seconds @slow', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await queue.addMany(Array(30).fill(0));
     const dying = (own) =>
@@ -263,7 +266,7 @@ test('many jobs that have lost two workers are all due within ten seconds @slow'
     t.true(starts.length === 30 && spanMs > 9_000 && spanMs < 10_000, `${spanMs}`);
   }));
 
-test('an old failed job stays if a newer one is removed before the trimming commits', (t) =>
+test('an old failed job is kept if a newer one is removed while the failed jobs are being trimmed', (t) =>
   virtually(async ({ store, queue }) => {
     for (const data of [1, 2, 3]) await queue.add(data, { id: `${data}`, attemptsMax: 1 });
     const first = queue.work(() => sleep(5).then(() => Promise.reject(new Error('no'))));
@@ -292,7 +295,7 @@ test('an old failed job stays if a newer one is removed before the trimming comm
     );
   }));
 
-test('a handler that ignores a failed finish does not complete its job', (t) =>
+test('a job is not completed if its handler ignores a failed finish()', (t) =>
   virtually(async ({ queue, store }) => {
     const tooLarge = (job) => job.finish((tx) => tx.set('report', 'x'.repeat(600_000)));
     const invalid = () => Promise.reject(new PermanentError('invalid'));
@@ -331,7 +334,7 @@ test('a handler that ignores a failed finish does not complete its job', (t) =>
     t.like(await queue.job('snoozed'), { state: 'delayed', attempts: 0 });
   }));
 
-test('a queue without limits keeps more than 10,000 failed jobs @slow', (t) =>
+test('by default, a queue keeps more than 10,000 failed jobs @slow', (t) =>
   virtually(async ({ queue }) => {
     await queue.addMany(Array(10_100).fill(0), { attemptsMax: 1 });
     const worker = queue.work(() => Promise.reject('outage'), { concurrency: 500 });

@@ -1,4 +1,4 @@
-/** Code that awaits an event of a worker comes before the next job. */
+/** Tests that code that awaits a worker's event runs before the worker starts its next job. */
 import { once } from 'node:events';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { hangMs } from '../../support/hang.js';
@@ -17,7 +17,7 @@ const cases = [
 ] as const;
 
 onEachStore(
-  'a worker that is closed after an event starts no further job @slow',
+  'a worker that is closed in response to an event starts no further job @slow',
   async (t, store) => {
     for (const [at, [event, options, handler]] of cases.entries()) {
       const queue = openQueue(store, `q${at}`);
@@ -36,7 +36,7 @@ onEachStore(
 );
 
 onEachStore(
-  'the commit of a failure that has a listener claims no further job',
+  "if there is a 'failed' listener, the commit that records a failure does not claim the next job",
   async (t, store) => {
     const queue = openQueue(store, 'q');
     const [first, next] = await queue.addMany([1, 2], { attemptsMax: 1 });

@@ -1,4 +1,9 @@
-/** Many workers on one backlog: what they promise, and what they cost each other. Under virtual time. */
+/**
+ * Tests many workers that drain one backlog in virtual time: limits, groups, contention, and full
+ * stores.
+ *
+ * A full store has reserved space that lets workers keep draining jobs.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { fill, runBacklog } from '../../generated/queue/backlog.js';
@@ -13,21 +18,30 @@ const plain = {
   ...{ limits: {}, ending: 'returns', isKept: false, stepMs: 0, gapMs: 0 },
 };
 
-sized('workers drain random backlogs within their limits and groups @slow', async (t) => {
-  for (const seed of seedsOf('queue backlogs', { quick: 1, full: 100 })) await runBacklog(seed);
-  t.pass();
-});
+sized(
+  "workers drain random backlogs while respecting the queue's limits and groups @slow",
+  async (t) => {
+    for (const seed of seedsOf('queue backlogs', { quick: 1, full: 100 })) await runBacklog(seed);
+    t.pass();
+  },
+);
 
 for (const limits of [{ startsMax: 10_000, windowMs: 1_000 }, { activeMax: 100 }]) {
-  soak(`twelve workers do not race under a distant ${Object.keys(limits)[0]}`, async (t) => {
-    const [free, limited] = [await runBacklog(1, plain), await runBacklog(1, { ...plain, limits })];
+  soak(
+    `a generous ${Object.keys(limits)[0]} adds little contention among twelve workers`,
+    async (t) => {
+      const [free, limited] = [
+        await runBacklog(1, plain),
+        await runBacklog(1, { ...plain, limits }),
+      ];
 
-    t.true(limited.commits < 1.5 * free.commits, `${limited.commits}, ${free.commits}`);
-    t.true(0.7 * limited.ms < free.ms, `${limited.ms}, ${free.ms}`);
-  });
+      t.true(limited.commits < 1.5 * free.commits, `${limited.commits}, ${free.commits}`);
+      t.true(0.7 * limited.ms < free.ms, `${limited.ms}, ${free.ms}`);
+    },
+  );
 }
 
-soak('on etcd, twelve workers are several times as fast as one', async (t) => {
+soak('on etcd, twelve workers are more than six times as fast as one', async (t) => {
   const msOf = async (workers: number) =>
     (await runBacklog(1, { ...plain, jobs: 200, store: 'etcd', workers })).ms;
 
@@ -37,25 +51,31 @@ soak('on etcd, twelve workers are several times as fast as one', async (t) => {
 });
 
 for (const stepMs of [-50_000, -3_600_000]) {
-  soak(`a rate limit goes on after a step of the clock by ${stepMs} ms`, (t) => {
+  soak(`a rate limit keeps working after the wall clock jumps by ${stepMs} ms`, (t) => {
     const limits = { startsMax: 20, windowMs: 2_000 };
     return t.notThrowsAsync(runBacklog(1, { ...plain, jobs: 50, workers: 3, limits, stepMs }));
   });
 }
 
 for (const ending of ['returns', 'finishes', 'throws once', 'throws always']) {
-  soak(`no job is discarded without the first part of the reserve, if each ${ending}`, (t) => {
-    const plan = { ...plain, jobs: 200, workers: 2, concurrency: 8, isKept: true, ending };
-    return t.notThrowsAsync(runBacklog(1, { ...plan, store: 'reserve used' }));
-  });
+  soak(
+    `no job is discarded when the store's reserved space is partly used and every handler ${ending}`,
+    (t) => {
+      const plan = { ...plain, jobs: 200, workers: 2, concurrency: 8, isKept: true, ending };
+      return t.notThrowsAsync(runBacklog(1, { ...plan, store: 'reserve used' }));
+    },
+  );
 }
 
-soak('a backlog without any reserve drains when its jobs stop failing', (t) => {
-  const plan = { ...plain, jobs: 150, workers: 1, ending: 'throws once' };
-  return t.notThrowsAsync(runBacklog(1, { ...plan, store: 'reserve exhausted' }));
-});
+soak(
+  "a backlog whose jobs each fail once drains even if the store's reserved space is exhausted",
+  (t) => {
+    const plan = { ...plain, jobs: 150, workers: 1, ending: 'throws once' };
+    return t.notThrowsAsync(runBacklog(1, { ...plan, store: 'reserve exhausted' }));
+  },
+);
 
-soak('the first jobs of many groups do not take the reserve that their claims need', (t) =>
+soak('in a full store, starting 700 groups leaves enough reserved space to claim their jobs', (t) =>
   simulateEach(
     { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 19 } },
     async (sim) => {
@@ -76,7 +96,7 @@ soak('the first jobs of many groups do not take the reserve that their claims ne
   ),
 );
 
-soak('the jobs of a dead worker are taken over without the first part of the reserve', (t) =>
+soak("a dead worker's jobs are taken over even if the store's reserved space is partly used", (t) =>
   simulateEach(
     { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 16 } },
     async (sim) => {
@@ -99,21 +119,23 @@ soak('the jobs of a dead worker are taken over without the first part of the res
 );
 
 for (const priority of [0, 1]) {
-  soak(`a group of priority ${priority} does not wait for a newer backlog in a full store`, (t) =>
-    simulateEach(
-      { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 16 } },
-      async (sim) => {
-        const queue = openQueue(sim.cluster, 'q');
-        await queue.addMany([...'GGG'], { group: 'g', priority });
-        await queue.addMany([...'.'.repeat(100)]);
-        await fill(sim.cluster, 2 ** 20);
-        let ran = '';
+  soak(
+    `in a full store, a group with priority ${priority} does not wait behind a newer backlog`,
+    (t) =>
+      simulateEach(
+        { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 16 } },
+        async (sim) => {
+          const queue = openQueue(sim.cluster, 'q');
+          await queue.addMany([...'GGG'], { group: 'g', priority });
+          await queue.addMany([...'.'.repeat(100)]);
+          await fill(sim.cluster, 2 ** 20);
+          let ran = '';
 
-        queue.work(({ data }) => sleep(100).then(() => (ran += data)));
-        await sleep(2_000);
+          queue.work(({ data }) => sleep(100).then(() => (ran += data)));
+          await sleep(2_000);
 
-        t.regex(ran, priority ? /^GGG\./ : /^G\.{1,2}G\.{1,2}G\./);
-      },
-    ),
+          t.regex(ran, priority ? /^GGG\./ : /^G\.{1,2}G\.{1,2}G\./);
+        },
+      ),
   );
 }

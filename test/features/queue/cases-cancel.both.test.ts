@@ -1,4 +1,7 @@
-/** Cancelling and snoozing, in the cases that other queues test or have got wrong. */
+/**
+ * Tests canceling and snoozing jobs, with cases from the tests and bug reports of other queues.
+ * Titles name the source of a case.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
 import { soak } from '../../support/soak.js';
@@ -17,7 +20,7 @@ const reactions = {
 
 for (const [what, react] of Object.entries(reactions)) {
   soak(
-    `a cancelled job stays gone if its handler then ${what} (tests of BullMQ and River)`,
+    `a canceled job stays deleted if its handler then ${what} (tests of BullMQ and River)`,
     staged(async (t, { queue, store, work, runs }) => {
       const { id } = await queue.add('job', { ...kept, backoffMs: 0 });
       const [reasons, events] = [[], []];
@@ -42,7 +45,7 @@ for (const [what, react] of Object.entries(reactions)) {
 }
 
 soak(
-  "of several cancels of a job one succeeds, and its neighbours run on (BullMQ's tests)",
+  "exactly one of several concurrent cancel() calls succeeds, and other jobs keep running (BullMQ's tests)",
   staged(async (t, { on, queue, work }) => {
     const ids = await queue.addMany(upTo(20));
     const aborted = [];
@@ -68,7 +71,7 @@ soak(
 );
 
 soak(
-  "cancel rejects unknown, failed and completed jobs, and leaves them unchanged (River's tests)",
+  "cancel() returns false for unknown, failed and completed jobs, and leaves them unchanged (River's tests)",
   staged(async (t, { queue, work, ran }) => {
     await work('a', ({ data }) => (data === 'done' ? 7 : Promise.reject(new Error('no'))));
     await queue.add('done', { ...kept, id: 'done' });
@@ -88,7 +91,7 @@ soak(
 );
 
 soak(
-  "a cancel in a transaction aborts the job only if that commits (River's tests)",
+  "cancel() in a transaction aborts the job only if the transaction commits (River's tests)",
   staged(async (t, { queue, store, work }) => {
     const { id } = await queue.add('job');
     const reasons = [];
@@ -112,7 +115,7 @@ soak(
 );
 
 soak(
-  "at any moment of a job's life, either its cancel succeeds or its finish (BullMQ's tests)",
+  "whenever cancel() races with finish(), exactly one of them succeeds (BullMQ's tests)",
   staged(async (t, { queue, store, work, drained }) => {
     await work('a', (job) => sleep(100).then(() => job.finish((tx) => tx.set(job.data, true))));
     await settle();
@@ -133,7 +136,7 @@ soak(
 );
 
 soak(
-  "a cancel unblocks a closing worker, and a handler can cancel its own job (BullMQ's tests)",
+  "cancel() unblocks a closing worker, and a handler can cancel its own job (BullMQ's tests)",
   staged(async (t, { queue, work, ran }) => {
     const [, id] = await queue.addMany(['itself', 'held'], { backoffMs: 0 });
     const worker = await work('a', async (job, own) => {
@@ -153,7 +156,7 @@ soak(
 );
 
 soak(
-  'the job of a dead worker that is cancelled is not taken over',
+  'a job that is canceled after its worker crashed is not taken over by another worker',
   staged(async (t, { sim, queue, work, runs }) => {
     const { id } = await queue.add('job');
     await work('a', untilAbort, { leaseTtlMs: 5_000 });
@@ -169,7 +172,7 @@ soak(
 );
 
 soak(
-  'the handler of a cancelled job cannot touch a new job with its id (BullMQ 3232)',
+  'the handler of a canceled job cannot affect a new job with the same id (BullMQ 3232)',
   staged(async (t, { sim, queue, work }) => {
     const [late, refusals] = [gate(), []];
     const handler = async (job) => {
@@ -195,7 +198,7 @@ soak(
 );
 
 soak(
-  'snoozes use no attempt, and do not lengthen a later backoff (Oban 245, 476)',
+  'snoozing does not use up attempts or lengthen a later backoff (Oban 245, 476)',
   staged(async (t, { queue, work, runs, drained }) => {
     await queue.add('job', { attemptsMax: 2, backoffMs: 10_000 });
 
@@ -216,7 +219,7 @@ soak(
 );
 
 soak(
-  "a snoozed job is delayed under its id, and can be woken or cancelled (River's tests)",
+  "a snoozed job is delayed under the same id, and retry() and cancel() work on it (River's tests)",
   staged(async (t, { queue, work, ran }) => {
     const [woken, cancelled] = await queue.addMany(['woken', 'cancelled'], { priority: 3 });
     const worker = await work('a', (job) => ran().length < 3 && job.snooze(hourMs));
@@ -234,7 +237,7 @@ soak(
 );
 
 soak(
-  'a snooze is ignored if the handler then throws, and is rejected after finish',
+  'snooze() is ignored if the handler then throws, and is rejected after finish()',
   staged(async (t, { queue, work, ran, errors }) => {
     const [id] = await queue.addMany(['throws', 'finishes'], { attemptsMax: 1 });
 

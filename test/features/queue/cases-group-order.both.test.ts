@@ -1,4 +1,7 @@
-/** Who is next in a group, and what that means for the jobs outside of it. Under virtual time. */
+/**
+ * Tests which job of a group runs next, and how groups share workers with other jobs. The jobs of a
+ * group run one at a time, in order. The tests run in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak } from '../../support/soak.js';
 import { endOf, hourMs, peakOf, settle, staged } from './cases.js';
@@ -8,9 +11,9 @@ const group = 'g';
 const wide = { concurrency: 4 };
 const replacing = { id: 'page', replace: true };
 
-for (const [where, first] of Object.entries({ its: group, another: 'h' })) {
+for (const [where, first] of Object.entries({ 'the same': group, another: 'h' })) {
   soak(
-    `the replacement of a running job of ${where} group keeps its place in the group's queue`,
+    `a job that replaces a running job of ${where} group runs before jobs added to its group later`,
     staged(async (t, { queue, work, ran, drained }) => {
       const held = gate();
       await queue.add('old', { ...replacing, group: first });
@@ -29,7 +32,7 @@ for (const [where, first] of Object.entries({ its: group, another: 'h' })) {
 }
 
 soak(
-  "a group's queue advances when the replacement at its head is replaced by a delayed job",
+  'a group continues when the replacement job at its head is itself replaced by a delayed job',
   staged(async (t, { queue, work, ran }) => {
     await queue.add('old', replacing);
     await work('a', untilAbort, wide);
@@ -48,7 +51,7 @@ soak(
 
 for (const isSlow of [false, true]) {
   soak(
-    `a retried job passes the one that has the turn, ${isSlow ? 'even before' : 'by'} the next admission`,
+    `a retried job runs before the next job of its group${isSlow ? ', even if the worker reads slowly' : ''}`,
     staged(async (t, { queue, store, drained }) => {
       const [id] = await queue.addMany([1, 2, 3], { group, attemptsMax: 1 });
       const ran = [];
@@ -71,14 +74,14 @@ for (const isSlow of [false, true]) {
 
 const aborts = {
   cancelled: (queue) => queue.cancel('first'),
-  'out of time': () => sleep(1_100),
-  'out of time, and then cancelled': (queue) => sleep(1_100).then(() => queue.cancel('first')),
+  'timed out': () => sleep(1_100),
+  'timed out and then cancelled': (queue) => sleep(1_100).then(() => queue.cancel('first')),
 };
 
 for (const [how, abort] of Object.entries(aborts)) {
   for (const cleanupMs of [1_000, hourMs]) {
     soak(
-      `a group waits up to 5 s for a job that is ${how}, and cleans up for ${cleanupMs} ms`,
+      `a group waits up to 5 s for the handler of a job that is ${how} (cleanup takes ${cleanupMs} ms)`,
       staged(async (t, { queue, store, work, runs, drained }) => {
         await queue.add(1, { id: 'first', group, timeoutMs: 3_000, attemptsMax: 1 });
         await queue.add(2, { group });
@@ -97,7 +100,7 @@ for (const [how, abort] of Object.entries(aborts)) {
 
         const lateMs = runs[1].at - abortedAt - Math.min(cleanupMs, 5_000);
         t.true(lateMs > -50 && lateMs < 300, `${lateMs}`);
-        t.is(await queue.remove('first'), how === 'out of time');
+        t.is(await queue.remove('first'), how === 'timed out');
         await settle();
         t.deepEqual([await queue.counts(), await otherKeysOf(store)], [none, []]);
         t.is(await store.count({ prefix: 'balsa-queue/v1/q/meta/stopping/' }), 0);
@@ -108,7 +111,7 @@ for (const [how, abort] of Object.entries(aborts)) {
 
 for (const fault of ['crash', 'pause']) {
   soak(
-    `a group goes on after a ${fault} of the worker whose cancelled job it waits for`,
+    `a group that is waiting for a canceled job's handler continues after a ${fault} of that worker`,
     staged(async (t, { sim, queue, work, ran }) => {
       const [id] = await queue.addMany([1, 2], { group });
       await work('a', () => sleep(hourMs));
@@ -130,7 +133,7 @@ const handlers = { return: () => sleep(20), finish: (job) => job.finish(() => {}
 for (const [crew, [limits, names]] of Object.entries(crews)) {
   for (const [way, handler] of Object.entries(handlers)) {
     soak(
-      `an urgent group keeps the place that ${crew} leaves, with handlers that ${way}`,
+      `a high-priority group runs all its jobs first when limited by ${crew}, with handlers that ${way}`,
       staged(async (t, { queue, work, ran, drained }) => {
         await queue.setLimits(limits);
         await queue.addMany([...'UUUUU'], { group, priority: 1 });
@@ -146,7 +149,7 @@ for (const [crew, [limits, names]] of Object.entries(crews)) {
 }
 
 soak(
-  'under a rate limit, long groups and a backlog of plain jobs do not starve each other',
+  'under a rate limit, long groups and a backlog of ungrouped jobs do not starve each other',
   staged(async (t, { queue, work, ran, drained }) => {
     await queue.setLimits({ startsMax: 1, windowMs: 500 });
     const ids = await queue.addMany([...'AAAA'], { group: 'A' });
@@ -185,7 +188,7 @@ for (const [plain, priority] of [
 ]) {
   for (const how of ['alone', 'in a transaction', 'as a replacement']) {
     soak(
-      `no job passes one of priority ${priority} that was just added to an idle group ${how}`,
+      `a job of priority ${priority} that is added to an idle group ${how} runs before lower-priority jobs`,
       staged(async (t, { queue, store, work, ran, drained }) => {
         const options = { group, priority, ...(how === 'as a replacement' && replacing) };
         const add = (tx?) => queue.add('U', { ...options, ...(tx && { tx }) });
@@ -210,7 +213,7 @@ for (const [priority, grouped, when = ''] of [
   [-1, 0, ', even if a read fails'],
 ]) {
   soak(
-    `a job of priority ${priority} waits for a group that the watch has not reported${when}`,
+    `a job of priority ${priority} waits for a higher-priority group that the worker's watch has not yet reported${when}`,
     staged(async (t, { queue, store, drained }) => {
       const [held, ran] = [gate(), []];
       const watch = store.watch.bind(store);
@@ -244,7 +247,7 @@ for (const [priority, grouped, when = ''] of [
 }
 
 soak(
-  'the job behind a cancelled one lets one other job go first',
+  "after a group's running job is canceled, one ungrouped job runs before the group's next job",
   staged(async (t, { queue, work, ran, drained }) => {
     const [id] = await queue.addMany([...'AB'], { group });
     await queue.addMany([...'...']);

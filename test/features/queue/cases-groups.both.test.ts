@@ -1,4 +1,7 @@
-/** Groups, in the cases that other queues have got wrong. */
+/**
+ * Tests groups, whose jobs run one at a time and in order, with cases from bug reports of other
+ * queues. Titles name the source of a case.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
 import { soak } from '../../support/soak.js';
@@ -11,7 +14,7 @@ const group = 'g';
 soak(
   'workers that claim jobs in batches take one job per group (graphile-worker 621)',
   staged(async (t, { queue, work, runs, drained }) => {
-    // None of these names may be taken for the beginning of another one.
+    // None of these names must be mistaken for a prefix of another.
     const groups = ['g', 'g/', 'g/1', 'g%2F', 'g0', 'ü'.repeat(128)];
     for (const group of groups)
       await queue.addMany(
@@ -31,7 +34,7 @@ soak(
 );
 
 soak(
-  'a job in its backoff holds up its group, and no other job (pg-boss 535)',
+  'a job that is in backoff blocks its own group but no other job (pg-boss 535)',
   staged(async (t, { queue, work, ran }) => {
     await queue.addMany(['flaky', 'second'], { group, backoffMs: hourMs });
     await queue.add('urgent', { group, priority: 9 });
@@ -49,9 +52,9 @@ soak(
 );
 
 const ends = {
-  'dies in its last attempt': ({ sim }) => sim.crash('a'),
-  'runs out of time': () => sleep(60_000),
-  'fails for good': ({ end }) => end.open(() => Promise.reject(new PermanentError('no'))),
+  'crashes its worker on the last attempt': ({ sim }) => sim.crash('a'),
+  'times out': () => sleep(60_000),
+  'fails permanently': ({ end }) => end.open(() => Promise.reject(new PermanentError('no'))),
   'is cancelled': ({ queue }) => queue.cancel('first'),
   'finishes, and its worker dies': ({ sim, end }) =>
     end.open((job) => job.finish(() => {}).then(() => sim.crash('a'))),
@@ -64,7 +67,7 @@ const ends = {
 
 for (const [how, cause] of Object.entries(ends)) {
   soak(
-    `a group goes on if its first job ${how} (graphile-worker 254, 449)`,
+    `a group continues if its first job ${how} (graphile-worker 254, 449)`,
     staged(async (t, { sim, queue, work, ran, drained }) => {
       const end = gate();
       const handler = (job) => job.id === 'first' && end.then((code) => code(job));
@@ -83,7 +86,7 @@ for (const [how, cause] of Object.entries(ends)) {
 }
 
 soak(
-  'a failed job that is retried runs after the running one of its group, and before the others',
+  "a retried job runs after its group's running job and before the group's waiting jobs",
   staged(async (t, { queue, work, ran, runs, drained }) => {
     const [id] = await queue.addMany(['fails', 'slow', 'last'], { group, attemptsMax: 1 });
     await work('a', () => (runs.length === 1 ? Promise.reject(1) : sleep(5_000)), wide);
@@ -97,7 +100,7 @@ soak(
 );
 
 soak(
-  'jobs can be taken out anywhere in a group, also all in one transaction',
+  'jobs can be removed from any position in a group, including several in one transaction',
   staged(async (t, { queue, store, work, ran, drained }) => {
     const ids = await queue.addMany(upTo(8), { group });
 
@@ -118,7 +121,7 @@ soak(
 );
 
 soak(
-  'a job that is added just as its group becomes empty is not left behind',
+  'a job that is added just as its group becomes empty still runs',
   staged(async (t, { on, queue, work, ran, runs, drained }) => {
     for (const name of ['a', 'b']) await work(name, () => sleep(2), wide);
 
@@ -136,7 +139,7 @@ soak(
 );
 
 soak(
-  'a delayed job joins its group when it is due, and does not run concurrently with it',
+  "a delayed job joins its group when it is due, and waits for the group's running job",
   staged(async (t, { queue, work, ran, runs, drained }) => {
     await queue.add('delayed', { group, delayMs: 3_000 });
     await queue.add('passes', { group });
@@ -149,7 +152,7 @@ soak(
 );
 
 soak(
-  'a busy group takes no place under a limit, and clear frees it',
+  "the waiting jobs of a busy group don't count toward the limits, and clear() unblocks the group",
   staged(async (t, { queue, work, ran, errors }) => {
     await queue.setLimits({ activeMax: 2, startsMax: 4, windowMs: hourMs });
     await queue.addMany(upTo(600), { group, priority: 1 });

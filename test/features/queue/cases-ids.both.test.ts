@@ -1,4 +1,7 @@
-/** Deduplication and debounce, in the cases that other queues test or have got wrong. */
+/**
+ * Tests deduplication by job id and debouncing with `replace`, with cases from the tests and bug
+ * reports of other queues. Titles name the source of a case.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
 import { soak } from '../../support/soak.js';
@@ -8,7 +11,7 @@ import { gate, none, untilAbort } from './helpers.js';
 const replacing = { id: 'x', replace: true };
 
 soak(
-  'the id of a kept job is free after keepMs, although no worker runs (BullMQ 1799)',
+  "a completed job's id can be reused after keepMs, even if no worker is running (BullMQ 1799)",
   staged(async (t, { queue, work }) => {
     const worker = await work('a');
     await queue.add('first', { id: 'x', keepMs: 60_000 });
@@ -26,7 +29,7 @@ soak(
 
 for (const way of ['remove', 'replace']) {
   soak(
-    `the expiry of a kept job does not free the id of its successor by ${way} (BullMQ 3232)`,
+    `after a ${way}, the expiry of the old completed job does not free the new job's id (BullMQ 3232)`,
     staged(async (t, { queue, work }) => {
       await work('a');
       await queue.add('first', { id: 'x', keepMs: 10_000 });
@@ -44,7 +47,7 @@ for (const way of ['remove', 'replace']) {
 }
 
 soak(
-  'each replace starts the delay anew, so a burst runs once, after its end (BullMQ 3250)',
+  'each replace restarts the delay, so a burst of replacements runs once, after the last (BullMQ 3250)',
   staged(async (t, { queue, work, runs, drained }) => {
     await work('a');
     let lastMs: number;
@@ -65,17 +68,17 @@ const ends = {
   returns: ({ end }) => end.open(() => 'old'),
   finishes: ({ end }) => end.open((job) => job.finish(() => 'old')),
   throws: ({ end }) => end.open(() => Promise.reject(new Error('old'))),
-  'fails for good': ({ end }) => end.open(() => Promise.reject(new PermanentError('old'))),
+  'fails permanently': ({ end }) => end.open(() => Promise.reject(new PermanentError('old'))),
   snoozes: ({ end }) => end.open((job) => job.snooze(hourMs)),
-  'snoozes for no time': ({ end }) => end.open((job) => job.snooze(0)),
-  'runs out of time': () => sleep(60_000),
+  'snoozes for 0 ms': ({ end }) => end.open((job) => job.snooze(0)),
+  'times out': () => sleep(60_000),
   'dies with its worker': ({ sim }) => sim.crash('a'),
-  'is given up by its worker': ({ worker }) => worker.close({ timeoutMs: 1 }),
+  'is aborted by worker.close()': ({ worker }) => worker.close({ timeoutMs: 1 }),
 };
 
 for (const [how, cause] of Object.entries(ends)) {
   soak(
-    `only the last replacement runs, and after the job, if that ${how} (pg-boss 367, BullMQ 4311)`,
+    `if a running job is replaced twice and ${how}, only the last replacement runs next (pg-boss 367, BullMQ 4311)`,
     staged(async (t, { sim, queue, work, runs, ran, drained }) => {
       const end = gate();
       const handler = (job) => (job.data === 'old' ? end.then((code) => code(job)) : job.data);
@@ -123,7 +126,7 @@ soak(
 );
 
 soak(
-  'a replace takes the place of a failed job, and of one in its backoff, with all attempts',
+  'replacing a failed job, or a job in backoff, starts again at attempt 1',
   staged(async (t, { queue, work, runs }) => {
     await work('a', ({ data }) => data === 'old' && Promise.reject(new Error('no')));
 
@@ -139,7 +142,7 @@ soak(
 );
 
 soak(
-  'cancel removes a running job and its replacement, and remove takes neither',
+  'cancel() deletes a running job and its replacement, while remove() deletes neither',
   staged(async (t, { queue, work, ran }) => {
     await queue.add('old', { id: 'x' });
     await work('a', untilAbort);
@@ -157,7 +160,7 @@ soak(
 );
 
 soak(
-  'replaces of one moment or of one transaction leave the last, and an undone one nothing',
+  'the last of several concurrent or transactional replacements wins, and a rolled-back one has no effect',
   staged(async (t, { queue, store }) => {
     const added = await Promise.all(upTo(5).map((version) => queue.add(version, replacing)));
     t.deepEqual(added, Array(5).fill({ id: 'x', added: true }));
@@ -178,7 +181,7 @@ soak(
 );
 
 soak(
-  'a job can add its successor under its id in finish, also if it is kept or in a group',
+  'a job can add a successor with the same id in finish(), even with keepMs and a group',
   staged(async (t, { queue, work, ran, drained }) => {
     const options = { ...kept, id: 'x', group: 'g' };
     await queue.add(0, options);
@@ -199,7 +202,7 @@ soak(
 );
 
 soak(
-  'under replaces from three processes, runs never overlap, and the last update runs',
+  'when three processes keep replacing a job, its runs never overlap and the last version runs',
   staged(async (t, { on, queue, work, runs, ran, drained }) => {
     const names = ['a', 'b', 'c'];
     for (const name of names) await work(name, () => sleep(15), { concurrency: 2 });

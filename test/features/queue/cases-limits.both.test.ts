@@ -1,4 +1,7 @@
-/** `activeMax` and `startsMax`, in the cases that other queues test or have got wrong. */
+/**
+ * Tests the concurrency limit `activeMax` and the rate limit `startsMax`, with cases from the tests
+ * and bug reports of other queues. Titles name the source of a case.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listQueues } from '../../../src/features/queue/index.js';
@@ -7,11 +10,11 @@ import { densestOf, hourMs, peakOf, settle, staged, upTo } from './cases.js';
 import { none, untilAbort } from './helpers.js';
 
 const wide = { concurrency: 8 };
-/** A start is counted at its claim, and the handler begins a moment later. */
+/** A start is counted when the job is claimed, which is up to this long before its handler runs. */
 const claimMs = 50;
 
 soak(
-  "three workers reach activeMax and never pass it, whichever way jobs end (BullMQ's tests)",
+  "three workers reach activeMax and never exceed it, however their jobs end (BullMQ's tests)",
   staged(async (t, { queue, work, runs, drained }) => {
     await queue.setLimits({ activeMax: 3 });
     await queue.addMany(upTo(30), { backoffMs: 0, attemptsMax: 2 });
@@ -33,7 +36,7 @@ soak(
 const losses = {
   'its worker dies': ({ sim }) => sim.crash('a'),
   'it is cancelled': ({ queue }) => queue.cancel('held'),
-  'it runs out of time': () => sleep(hourMs),
+  'it times out': () => sleep(hourMs),
   'its worker stops waiting for it': ({ worker }) => worker.close({ timeoutMs: 1 }),
   'it is removed after its worker has died': async ({ sim, queue }) => {
     sim.crash('a');
@@ -44,7 +47,7 @@ const losses = {
 
 for (const [how, lose] of Object.entries(losses)) {
   soak(
-    `the only place under activeMax is free again when ${how} (BullMQ's tests)`,
+    `with activeMax: 1, a hung job frees its slot when ${how} (BullMQ's tests)`,
     staged(async (t, { sim, queue, work, ran, drained }) => {
       await queue.setLimits({ activeMax: 1 });
       await queue.add('held', { id: 'held', attemptsMax: 1, timeoutMs: hourMs });
@@ -88,7 +91,7 @@ soak(
 
 for (const startsMax of [1, 7, 150]) {
   soak(
-    `${startsMax} jobs start immediately, and no more in any window (BullMQ's tests, Bull 1110)`,
+    `with startsMax: ${startsMax}, that many jobs start immediately, and no more in any sliding window (BullMQ's tests, Bull 1110)`,
     staged(async (t, { queue, work, runs, drained }) => {
       await queue.setLimits({ startsMax, windowMs: 10_000 });
       for (const name of ['a', 'b', 'c']) await work(name, () => {}, wide);
@@ -108,7 +111,7 @@ for (const startsMax of [1, 7, 150]) {
 }
 
 soak(
-  'jobs that wait for the rate keep their priorities and their order (BullMQ 214, 1915, 1929)',
+  'rate-limited jobs keep their priorities and their order (BullMQ 214, 1915, 1929)',
   staged(async (t, { queue, work, ran, drained }) => {
     await queue.setLimits({ startsMax: 1, windowMs: 10_000 });
     await Promise.all([work('a', undefined, wide), work('b', undefined, wide)]);
@@ -125,7 +128,7 @@ soak(
 );
 
 soak(
-  'a hung job does not stall the rate limit, and retries and snoozes count (BullMQ 3289)',
+  'a hung job does not stall the rate limit, and retries and snoozes count as starts (BullMQ 3289)',
   staged(async (t, { queue, work, runs, ran }) => {
     await queue.setLimits({ startsMax: 1, windowMs: 1_000 });
     await queue.addMany(['endless', 'throws', 'snoozes'], { backoffMs: 0 });
@@ -143,7 +146,7 @@ soak(
 );
 
 soak(
-  "a long window outlasts workers, a pause and the same setLimits again (BullMQ's tests)",
+  "a rate limit window is not reset by new workers, a pause or a repeated setLimits() (BullMQ's tests)",
   staged(async (t, { queue, work, runs }) => {
     const limits = { startsMax: 2, windowMs: 24 * hourMs };
     await queue.setLimits(limits);
@@ -169,7 +172,7 @@ soak(
 );
 
 soak(
-  'the next window opens although the worker that has used this one is dead',
+  'the next rate limit window opens even if the worker that used up the current one has crashed',
   staged(async (t, { sim, queue, work, runs, drained }) => {
     await queue.setLimits({ startsMax: 2, windowMs: 10_000, activeMax: 1 });
     await queue.addMany(upTo(4), { timeoutMs: 100, attemptsMax: 1 });
@@ -186,7 +189,7 @@ soak(
 );
 
 soak(
-  'a rate that is made shorter or higher wakes the workers that wait for the old one',
+  'raising startsMax or shortening windowMs wakes the workers that are waiting for the old limit',
   staged(async (t, { queue, work, runs }) => {
     await queue.setLimits({ startsMax: 1, windowMs: hourMs });
     await queue.addMany(upTo(6));
@@ -204,7 +207,7 @@ soak(
 );
 
 soak(
-  'clear begins no new window of the rate limit',
+  'clear() does not reset the rate limit window',
   staged(async (t, { queue, store, work, ran }) => {
     await queue.setLimits({ startsMax: 2, windowMs: 20_000 });
     await queue.addMany([1, 2]);

@@ -1,4 +1,7 @@
-/** Pause and resume, in the cases that other queues test or have got wrong. */
+/**
+ * Tests pausing and resuming a queue, with cases from the tests and bug reports of other queues.
+ * Titles name the source of a case.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
 import { soak, test } from '../../support/soak.js';
@@ -6,7 +9,7 @@ import { endOf, hourMs, kept, settle, staged, upTo } from './cases.js';
 import { gate, none, untilAbort } from './helpers.js';
 
 test.serial(
-  'failed jobs that are retried in a pause wait for its end, and all run (Bull 2540)',
+  'failed jobs that are retried while the queue is paused all run after resume() (Bull 2540)',
   staged(async (t, { queue, work, ran, runs, drained }) => {
     await work('a', () => runs.length <= 3 && Promise.reject(new PermanentError('no')));
     const ids = await queue.addMany([0, 1, 2]);
@@ -25,7 +28,7 @@ test.serial(
 );
 
 soak(
-  'delayed jobs and schedules become due in a pause, and do not run (Bull 1087, 1093)',
+  'delayed and scheduled jobs that become due during a pause run only after resume() (Bull 1087, 1093)',
   staged(async (t, { queue, work, ran, drained }) => {
     await work('a');
     await queue.pause();
@@ -42,7 +45,7 @@ soak(
 );
 
 soak(
-  'a worker that starts in a pause runs no job, not even that of a dead worker (Bull 247)',
+  "a worker that starts during a pause runs no job, not even a crashed worker's (Bull 247)",
   staged(async (t, { sim, queue, work, runs, drained }) => {
     await queue.add('held');
     await work('a', untilAbort, { leaseTtlMs: 1_000 });
@@ -62,14 +65,14 @@ soak(
 
 const ends = {
   'is retried without backoff': [() => Promise.reject(new Error('again')), 2],
-  'snoozes for no time': [(job) => job.snooze(0), 1],
-  'is followed by the next of its group': [(_, own) => own.add('next', { group: 'g' }), 1],
+  'snoozes for 0 ms': [(job) => job.snooze(0), 1],
+  'adds another job to its group': [(_, own) => own.add('next', { group: 'g' }), 1],
   'is replaced': [({ id }, own) => own.add('next', { id, replace: true }), 1],
 } as const;
 
 for (const [how, [end, attempt]] of Object.entries(ends)) {
   soak(
-    `a job whose run finishes during a pause and ${how} starts nothing (BullMQ's tests)`,
+    `no job starts during a pause when a running job ${how} (BullMQ's tests)`,
     staged(async (t, { queue, work, runs, drained }) => {
       const paused = gate();
       await queue.add('first', { id: 'x', backoffMs: 0, group: 'g' });
@@ -109,7 +112,7 @@ soak(
 );
 
 soak(
-  "a pause is a state of one queue, and does not count its calls (River's tests)",
+  "pause() and resume() are idempotent, and a pause survives setLimits() and clear() (River's tests)",
   staged(async (t, { queue, work, ran, drained }) => {
     await queue.resume();
     t.false(await queue.isPaused());
@@ -129,7 +132,7 @@ soak(
 );
 
 soak(
-  'a handler can pause its own queue, and pauses in quick succession lose no wake-up',
+  'a handler can pause its own queue, and workers still wake up after rapid pauses and resumes',
   staged(async (t, { queue, work, ran }) => {
     await queue.addMany(upTo(3));
     await work('a', (_, own) => own.pause());
@@ -149,7 +152,7 @@ soak(
 );
 
 soak(
-  "a pause uses no time of a job, and does not delay the close of a worker (BullMQ's tests)",
+  "a pause does not count toward a job's timeoutMs, or delay worker.close() (BullMQ's tests)",
   staged(async (t, { queue, work }) => {
     await queue.pause();
     const { id } = await queue.add('slow', { ...kept, timeoutMs: 1_000, attemptsMax: 1 });

@@ -1,11 +1,14 @@
-/** Results and progress, in the cases that other queues have got wrong. */
+/**
+ * Tests job results and progress, with cases from bug reports of other queues. Titles name the
+ * source of a case.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak, test } from '../../support/soak.js';
 import { endOf, hourMs, kept, settle, staged, upTo } from './cases.js';
 import { gate, none, untilAbort } from './helpers.js';
 
 soak(
-  'result finds its job at any moment of a short life (BullMQ 383, Bull 1906)',
+  "result() returns a short job's result whether it is called before, during or after the run (BullMQ 383, Bull 1906)",
   staged(async (t, { on, queue, work }) => {
     await work('a', ({ data }) => data);
 
@@ -18,7 +21,7 @@ soak(
 );
 
 soak(
-  'result of a job without keepMs rejects, before and after its end (BullMQ 85, Bull 2504)',
+  'result() rejects with RAFT_NO_JOB for a job without keepMs, before and after it completes (BullMQ 85, Bull 2504)',
   staged(async (t, { queue, work }) => {
     const { id } = await queue.add('job');
     const early = endOf(queue.result(id));
@@ -37,7 +40,7 @@ const removals = {
 };
 
 test.serial(
-  'result rejects when its job is removed, wherever the job waits (BullMQ 2341, Bull 1371) @slow',
+  'result() rejects when its waiting, delayed or grouped job is removed (BullMQ 2341, Bull 1371) @slow',
   staged(async (t, { queue }) => {
     for (const [way, takeAway] of Object.entries(removals)) {
       await queue.add('first', { group: 'g' });
@@ -55,7 +58,7 @@ test.serial(
 );
 
 soak(
-  'result waits through retries, snoozes, a dead worker and a compacted history',
+  'result() keeps waiting through retries, snoozes, a worker crash and a compaction',
   staged(async (t, { sim, on, queue, work, runs }) => {
     const { id } = await queue.add('job', { ...kept, attemptsMax: 5 });
     const result = on('waiter', (own) => own.result(id));
@@ -80,7 +83,7 @@ soak(
 );
 
 soak(
-  'a result that is empty or false arrives as it is (BullMQ 555, Bull 1491)',
+  'empty and falsy results are returned unchanged (BullMQ 555, Bull 1491)',
   staged(async (t, { queue, work }) => {
     const values = [undefined, null, false, 0, '', [], 1n, new Date(5), new Map([[1, 2]])];
     const ids = await queue.addMany(upTo(values.length), kept);
@@ -93,7 +96,7 @@ soak(
 );
 
 soak(
-  'a result that lives for a moment reaches those who wait for it (BullMQ 801)',
+  'with keepMs: 1, callers that are already waiting still receive the result (BullMQ 801)',
   staged(async (t, { on, queue, work }) => {
     const { id } = await queue.add('job', { keepMs: 1 });
     const results = ['b', 'c'].map((name) => on(name, (own) => endOf(own.result(id))));
@@ -106,7 +109,7 @@ soak(
 );
 
 soak(
-  'a result that cannot be stored runs no job again, and spares those of its commit',
+  'a result that cannot be stored does not rerun its job or affect other jobs in the same commit',
   staged(async (t, { queue, work, ran, errors }) => {
     const values = [() => {}, 'x'.repeat(2 ** 25), 'fine'];
     const ids = await queue.addMany(upTo(3), kept);
@@ -122,7 +125,7 @@ soak(
 );
 
 soak(
-  'abandoning one wait does not affect the others, and a retried job has a result again',
+  'one result() call timing out does not affect the others, and a retried job gets a new result',
   staged(async (t, { queue, work, runs }) => {
     const { id } = await queue.add('job', { ...kept, attemptsMax: 1 });
     const limits = [{ timeoutMs: 100 }, { signal: AbortSignal.timeout(200) }, {}];
@@ -138,7 +141,7 @@ soak(
 );
 
 soak(
-  'progress after the end of a job leaves no key, and does not hold its id (Bull 2286)',
+  "progress() after a job has completed leaves no key and does not reserve the job's id (Bull 2286)",
   staged(async (t, { queue, store, work, drained }) => {
     const jobs = [];
     const countKeys = () => store.count({ prefix: 'balsa-queue' });
@@ -160,7 +163,7 @@ soak(
 );
 
 soak(
-  'other processes see the newest progress of a tight loop, for few commits (Bull 1900)',
+  'a tight loop of progress() calls takes few commits, and other processes see the latest value (Bull 1900)',
   staged(async (t, { queue, store, work }) => {
     const { id } = await queue.add('job', kept);
     const seen = gate();
@@ -183,7 +186,7 @@ soak(
 );
 
 soak(
-  'a job keeps its progress when an attempt fails, and the next one begins without',
+  'a job keeps its progress when an attempt fails, and the next attempt starts without progress',
   staged(async (t, { sim, queue, work }) => {
     const { id } = await queue.add('job', { backoffMs: hourMs });
     const handler = async (job) => {
@@ -207,7 +210,7 @@ soak(
 );
 
 soak(
-  'a progress update in flight causes no conflict for finish',
+  'a progress update in flight does not make finish() conflict and retry',
   staged(async (t, { queue, work }) => {
     const { id } = await queue.add('job', { ...kept, attemptsMax: 1 });
 
@@ -227,7 +230,7 @@ soak(
 );
 
 soak(
-  'the timeout of a job names the job, and only the timeout of a wait has an outcome',
+  "result() distinguishes its own timeout (details.outcome) from the job's timeout (details.jobId)",
   staged(async (t, { queue, work }) => {
     const { id } = await queue.add('job', { ...kept, attemptsMax: 1, timeoutMs: 1_000 });
     await work('a', () => sleep(60_000));
@@ -241,7 +244,7 @@ soak(
 );
 
 soak(
-  'a loop that awaits its progress waits for ten slow commits, and no more',
+  'a loop that awaits progress() waits for at most ten slow commits',
   staged(async (t, { queue, store }) => {
     const { id } = await queue.add('job', kept);
     const atomic = store.atomic.bind(store);
@@ -262,7 +265,7 @@ soak(
 );
 
 soak(
-  'a snooze with a fraction of a millisecond is rounded up, and uses no attempt',
+  'a fractional snooze time is rounded up, and the snooze does not use an attempt',
   staged(async (t, { queue, work, runs }) => {
     const { id } = await queue.add('job');
 

@@ -1,6 +1,6 @@
 /**
- * The stage of the files `cases-*`. Their cases come from the tests and the bug reports of other
- * queues, which their titles name. They use only what the guide promises.
+ * Provides the setup for the `cases-*` test files. Their cases come from the tests and bug reports
+ * of other queues, and rely only on behavior that the queue guide documents.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
@@ -9,32 +9,32 @@ import { drainedSoon, virtually } from './helpers.js';
 export const hourMs = 3_600_000;
 export const kept = { keepMs: hourMs };
 
-/** Under virtual time, whatever can happen at once has happened after this. */
+/** Waits long enough in virtual time for all immediate work to finish. */
 export const settle = (): Promise<void> => sleep(2_000);
 
 export const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at);
 
-/** How a promise has ended: its value, or the code or message of its error. */
+/** Resolves to a promise's value, or to the code or message of its error. */
 export function endOf(promise: Promise<unknown>): Promise<unknown> {
   return promise.catch(({ code, message }) => code ?? message);
 }
 
-/** The most runs that have overlapped. */
+/** Returns the highest number of runs that overlapped. */
 export function peakOf(runs): number {
   const during = ({ began }) => runs.filter((run) => run.began <= began && began < run.ended);
   return Math.max(...runs.map((run) => during(run).length));
 }
 
-/** The most runs that have begun within one span of this length. */
+/** Returns the highest number of runs that started within any window of `spanMs`. */
 export function densestOf(runs, spanMs: number): number {
   const after = ({ at }) => runs.filter((run) => at <= run.at && run.at < at + spanMs);
   return Math.max(...runs.map((run) => after(run).length));
 }
 
 /**
- * Makes the body of a test. `work(name, handler, options)` starts a worker in that process. `runs`
- * has each call of a handler, and `ran()` their data. A case must take out the `errors` of workers
- * that it expects. In the end, the counts must agree with the lists.
+ * Creates a test body. `work(name, handler, options)` starts a worker in the named process. `runs`
+ * records each handler call, and `ran()` returns their job data. A test must remove the worker
+ * errors that it expects from `errors`. Afterwards, the queue's counts must match its job lists.
  */
 export function staged(run, options = {}): (t: ExecutionContext) => Promise<void> {
   return (t) =>

@@ -1,4 +1,4 @@
-/** What a queue does on each kind of store, with each codec. */
+/** Tests the basic behavior of a queue on each kind of store and with each codec. */
 import { once } from 'node:events';
 import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
 import { until } from '../../support/until.js';
@@ -8,55 +8,61 @@ import { drained, gate, none } from './helpers.js';
 const fail = () =>
   Promise.reject(Object.assign(new TypeError('no mail server'), { code: 'EDOWN' }));
 
-onEachStore('jobs start by priority and order, and leave only counters', async (t, store) => {
-  const queue = openQueue(store, 'q');
-  const numbers = Array.from({ length: 150 }, (_, at) => at);
-  await queue.add('low', { priority: -1 });
-  await queue.addMany(numbers.slice(0, 140));
-  await Promise.all(numbers.slice(140, 149).map((number) => queue.add(number)));
-  await openQueue(store, 'q').add(149);
-  await queue.add('high', { priority: 7 });
-  t.deepEqual(await queue.counts(), { ...none, waiting: 152 });
+onEachStore(
+  'jobs start by priority and then in insertion order, and leave only counter keys behind',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    const numbers = Array.from({ length: 150 }, (_, at) => at);
+    await queue.add('low', { priority: -1 });
+    await queue.addMany(numbers.slice(0, 140));
+    await Promise.all(numbers.slice(140, 149).map((number) => queue.add(number)));
+    await openQueue(store, 'q').add(149);
+    await queue.add('high', { priority: 7 });
+    t.deepEqual(await queue.counts(), { ...none, waiting: 152 });
 
-  const started = [];
-  const worker = queue.work((job) => started.push(job.data), { concurrency: 100 });
-  await drained(queue);
-  await worker.close();
+    const started = [];
+    const worker = queue.work((job) => started.push(job.data), { concurrency: 100 });
+    await drained(queue);
+    await worker.close();
 
-  t.deepEqual(started, ['high', ...numbers, 'low']);
-  t.deepEqual(await queue.counts(), none);
-  const keys = await listOf(store.keys());
-  t.deepEqual(
-    keys.filter((key) => !/meta\/(entered|completed)/.test(key)),
-    [],
-  );
-});
+    t.deepEqual(started, ['high', ...numbers, 'low']);
+    t.deepEqual(await queue.counts(), none);
+    const keys = await listOf(store.keys());
+    t.deepEqual(
+      keys.filter((key) => !/meta\/(entered|completed)/.test(key)),
+      [],
+    );
+  },
+);
 
-onEachStore('a job commits with its data, and its effect with its end', async (t, store) => {
-  const queue = openQueue(store, 'q');
-  const order = (id, isWrong = false) =>
-    store.transaction(async (tx) => {
-      tx.increment('orders');
-      const { added } = await queue.add({ id }, { tx, id });
-      if (isWrong) throw new Error('no stock');
-      return added;
+onEachStore(
+  "add() with tx commits with its transaction, and the writes in finish() commit with the job's completion",
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    const order = (id, isWrong = false) =>
+      store.transaction(async (tx) => {
+        tx.increment('orders');
+        const { added } = await queue.add({ id }, { tx, id });
+        if (isWrong) throw new Error('no stock');
+        return added;
+      });
+    await t.throwsAsync(order('a', true), { message: 'no stock' });
+    t.deepEqual(await queue.counts(), none);
+    t.deepEqual((await Promise.all([order('b'), order('b')])).sort(), [false, true]);
+
+    const done = gate<unknown[]>();
+    const worker = queue.work(async ({ data, finish, attempt }) => {
+      const result = await finish((tx) => {
+        tx.increment('sent');
+        return 'sent';
+      });
+      done.open([data, attempt, result, await queue.counts()]);
     });
-  await t.throwsAsync(order('a', true), { message: 'no stock' });
-  t.deepEqual(await queue.counts(), none);
-  t.deepEqual((await Promise.all([order('b'), order('b')])).sort(), [false, true]);
-
-  const done = gate<unknown[]>();
-  const worker = queue.work(async ({ data, finish, attempt }) => {
-    const result = await finish((tx) => {
-      tx.increment('sent');
-      return 'sent';
-    });
-    done.open([data, attempt, result, await queue.counts()]);
-  });
-  t.deepEqual(await done, [{ id: 'b' }, 1, 'sent', none]);
-  await worker.close();
-  t.is((await store.entry('sent')).version, 1);
-});
+    t.deepEqual(await done, [{ id: 'b' }, 1, 'sent', none]);
+    await worker.close();
+    t.is((await store.entry('sent')).version, 1);
+  },
+);
 
 onEachStore('a failed job keeps its error, and can be retried or removed', async (t, store) => {
   const queue = openQueue(store, 'q');
@@ -85,27 +91,32 @@ onEachStore('a failed job keeps its error, and can be retried or removed', async
   t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 0);
 });
 
-onEachStore('an id adds no second job in any state, and is free afterwards', async (t, store) => {
-  const queue = openQueue(store, 'q');
-  const add = async (id, options = {}) => (await queue.add(0, { id, ...options })).added;
-  const burst = await Promise.all(['a', 'a', 'b/c', 'a'].map((id) => add(id, { attemptsMax: 1 })));
-  t.deepEqual(burst, [true, false, true, false]);
-  t.deepEqual(await Promise.all([add('a'), add('later', { delayMs: hourMs })]), [false, true]);
-  const { id: generated } = await queue.add(0);
+onEachStore(
+  'adding a job with an existing id does nothing in any state, and the id is free after completion',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    const add = async (id, options = {}) => (await queue.add(0, { id, ...options })).added;
+    const burst = await Promise.all(
+      ['a', 'a', 'b/c', 'a'].map((id) => add(id, { attemptsMax: 1 })),
+    );
+    t.deepEqual(burst, [true, false, true, false]);
+    t.deepEqual(await Promise.all([add('a'), add('later', { delayMs: hourMs })]), [false, true]);
+    const { id: generated } = await queue.add(0);
 
-  const seen = [];
-  const worker = queue.work(async ({ id }) => {
-    seen.push([await add(id), (await queue.job(id)).state, await queue.remove(id)]);
-    if (id === 'a') await fail();
-  });
-  await until(async () => seen.length === 3);
-  await worker.close();
+    const seen = [];
+    const worker = queue.work(async ({ id }) => {
+      seen.push([await add(id), (await queue.job(id)).state, await queue.remove(id)]);
+      if (id === 'a') await fail();
+    });
+    await until(async () => seen.length === 3);
+    await worker.close();
 
-  t.deepEqual(seen, Array(3).fill([false, 'active', false]));
-  t.deepEqual(await queue.counts(), { ...none, delayed: 1, failed: 1 });
-  const ids = ['a', 'later', 'b/c', generated];
-  t.deepEqual(await Promise.all(ids.map((id) => add(id))), [false, false, true, true]);
-});
+    t.deepEqual(seen, Array(3).fill([false, 'active', false]));
+    t.deepEqual(await queue.counts(), { ...none, delayed: 1, failed: 1 });
+    const ids = ['a', 'later', 'b/c', generated];
+    t.deepEqual(await Promise.all(ids.map((id) => add(id))), [false, false, true, true]);
+  },
+);
 
 onEachStore('an idle worker starts new, delayed and scheduled jobs', async (t, store, kind) => {
   const queue = openQueue(store, 'q');
@@ -132,40 +143,43 @@ onEachStore('an idle worker starts new, delayed and scheduled jobs', async (t, s
   await worker.close();
 });
 
-onEachStore('queues are listed, paged, measured and cleared one by one', async (t, store) => {
-  const names = ['a', 'a%2Fb', 'a/b', 'a0', 'quote"\n'];
-  for (const name of names) await openQueue(store, name).addMany([1, 2, 3, 4]);
-  t.deepEqual(await listQueues(store), names);
-  t.regex(
-    await queuePrometheus(store),
-    /^balsa_queue_jobs{queue="quote\\"\\n",state="waiting"} 4$/m,
-  );
+onEachStore(
+  'listing, paging, metrics and clear() treat queues with similar names separately',
+  async (t, store) => {
+    const names = ['a', 'a%2Fb', 'a/b', 'a0', 'quote"\n'];
+    for (const name of names) await openQueue(store, name).addMany([1, 2, 3, 4]);
+    t.deepEqual(await listQueues(store), names);
+    t.regex(
+      await queuePrometheus(store),
+      /^balsa_queue_jobs{queue="quote\\"\\n",state="waiting"} 4$/m,
+    );
 
-  const queue = openQueue(store, 'a');
-  const first = await queue.jobs('waiting', { limit: 3 });
-  const second = await queue.jobs('waiting', { limit: 1, after: first.next });
-  t.deepEqual([first.jobs.map(({ data }) => data), second.jobs[0].data], [[1, 2, 3], 4]);
-  t.is(second.next, undefined);
+    const queue = openQueue(store, 'a');
+    const first = await queue.jobs('waiting', { limit: 3 });
+    const second = await queue.jobs('waiting', { limit: 1, after: first.next });
+    t.deepEqual([first.jobs.map(({ data }) => data), second.jobs[0].data], [[1, 2, 3], 4]);
+    t.is(second.next, undefined);
 
-  const worker = queue.work((job) => once(job.signal, 'abort'));
-  await until(async () => (await queue.counts()).active === 1);
-  const [[error]] = await Promise.all([once(worker, 'error'), queue.clear()]);
-  t.is(error.code, 'RAFT_LEASE_ENDED');
-  t.deepEqual(await queue.metrics(), {
-    ...none,
-    oldestDueMs: 0,
-    completedTotal: 0,
-    failedTotal: 0,
-  });
-  await queue.add(5);
-  await until(async () => (await queue.counts()).active === 1);
-  await worker.close({ signal: AbortSignal.abort() });
-  t.deepEqual(await queue.counts(), { ...none, waiting: 1 });
-  t.is((await openQueue(store, 'a/b').counts()).waiting, 4);
-});
+    const worker = queue.work((job) => once(job.signal, 'abort'));
+    await until(async () => (await queue.counts()).active === 1);
+    const [[error]] = await Promise.all([once(worker, 'error'), queue.clear()]);
+    t.is(error.code, 'RAFT_LEASE_ENDED');
+    t.deepEqual(await queue.metrics(), {
+      ...none,
+      oldestDueMs: 0,
+      completedTotal: 0,
+      failedTotal: 0,
+    });
+    await queue.add(5);
+    await until(async () => (await queue.counts()).active === 1);
+    await worker.close({ signal: AbortSignal.abort() });
+    t.deepEqual(await queue.counts(), { ...none, waiting: 1 });
+    t.is((await openQueue(store, 'a/b').counts()).waiting, 4);
+  },
+);
 
 onEachStore(
-  'the largest data goes through all states, with a long error @slow',
+  'a job with the largest allowed data and a long error message passes through all states @slow',
   async (t, store) => {
     const queue = openQueue(store, 'q');
     const refusal = await t.throwsAsync(queue.addMany([1, 'x'.repeat(2 ** 24)]));

@@ -1,10 +1,10 @@
-/** A worker beside fake timers that come and go. */
+/** Tests the timers of a queue worker when a test installs and removes fake timers. */
 import test from 'ava';
 import { Task } from '../../../src/features/queue/worker/task.js';
 import { startTimer } from '../../../src/features/shared/ambient.js';
 import { gate } from './helpers.js';
 
-/** Runs code while the timers of the program never fire. */
+/** Runs code with fake global timers that never fire. */
 function withFakes<T>(run: () => T): T {
   const { setTimeout, clearTimeout } = globalThis;
   Object.assign(globalThis, { setTimeout: () => 0, clearTimeout: () => {} });
@@ -15,7 +15,7 @@ function withFakes<T>(run: () => T): T {
   }
 }
 
-test('a real timer is cancelled under fakes, and a wait outlasts the fakes of its start', async (t) => {
+test('a real timer can be canceled under fake timers, and a wait that starts under fake timers still fires', async (t) => {
   const fired = [];
   withFakes(startTimer(1, () => fired.push('cancelled')));
   const woken = gate();

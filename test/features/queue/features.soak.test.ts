@@ -1,4 +1,7 @@
-/** Groups, limits, results, cancel, pause and debounce in processes that are killed and frozen. */
+/**
+ * Tests groups, limits, results, cancel, pause and debouncing with real worker processes that are
+ * killed and frozen.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { trials } from '../../support/seeds.js';
 import { until } from '../../support/until.js';
@@ -9,7 +12,10 @@ import { none } from './helpers.js';
 
 const patient = { attemptsMax: 1_000, backoffMs: 5 };
 
-/** Kills and freezes four processes that sell and work. Resolves to a living one, after the last job. */
+/**
+ * Kills and freezes four processes that add and run jobs. Resolves to a live one after the last
+ * job.
+ */
 async function underFaults(fleet: Fleet, lines: object, limits = {}): Promise<Member> {
   const start = async (): Promise<Member> => {
     const member = await fleet.start();
@@ -23,7 +29,7 @@ async function underFaults(fleet: Fleet, lines: object, limits = {}): Promise<Me
     const others = members.filter((member) => !victims.includes(member));
     members = [...others, ...(await Promise.all(victims.map(start)))];
   };
-  /** The length of a fault, and no wait for an event. On etcd, the long one outlasts a lease. */
+  /** This sleep is the duration of the fault. On etcd, the longer freeze outlasts a lease. */
   const freeze = async ({ child }: Member, forMs: number): Promise<void> => {
     child.kill('SIGSTOP');
     await sleep(forMs);
@@ -51,7 +57,7 @@ async function underFaults(fleet: Fleet, lines: object, limits = {}): Promise<Me
 }
 
 for (const { name, test, crewOf } of [shared, etcd]) {
-  test(`groups keep their order, and activeMax holds, under kills on ${name}`, async (t) => {
+  test(`groups keep their order and activeMax is respected while processes are killed, on ${name}`, async (t) => {
     const fleet = await crewOf(t, 4);
     const lines = Object.fromEntries([...'abcde'].map((group) => [group, { group }]));
     lines.a = { ...lines.a, ...kept };
@@ -66,12 +72,12 @@ for (const { name, test, crewOf } of [shared, etcd]) {
     t.deepEqual([done, sent], [added, Object.fromEntries(names)]);
     const early = fleet.all({ event: 'started' }).filter(({ before, place }) => before < place - 1);
     t.deepEqual(early, []);
-    // A run whose finish has committed had its job all the time.
+    // A run whose `finish` committed must have owned its job from start to end.
     t.is(peakOf(fleet.all({ event: 'finished' })), 3);
     t.deepEqual(await fleet.ask(member, 'q', 'counts'), none);
   });
 
-  test(`the last update of a hot id always runs, under kills on ${name}`, async (t) => {
+  test(`the last version of a frequently replaced job runs while processes are killed, on ${name}`, async (t) => {
     const fleet = await crewOf(t, 4);
 
     const member = await underFaults(fleet, { hot: { id: 'hot', replace: true } });
@@ -94,7 +100,7 @@ for (const { name, test, crewOf } of [shared, etcd]) {
     await fleet.ask(host, 'q', 'pause');
     const jobs = upTo(5 * startsMax).map((name) => ({ name }));
     await fleet.ask(host, 'q', 'addMany', jobs, patient);
-    // Only a worker makes a delayed job wait. So one has then looked at the queue.
+    // Only a worker moves a due job to `waiting`, so that shows that one has checked the queue.
     const untilWorkersLook = async (member: Member, name: string): Promise<void> => {
       await fleet.ask(member, 'q', 'add', { name }, { ...patient, delayMs: 200 });
       await until(async () => (await fleet.ask(member, 'q', 'counts')).delayed === 0);
@@ -120,7 +126,7 @@ for (const { name, test, crewOf } of [shared, etcd]) {
     t.deepEqual([early, sent], [[], Array(jobs.length + 2).fill(1)]);
   });
 
-  test(`result waits in another process while the worker is killed on ${name}`, async (t) => {
+  test(`result() in another process keeps waiting when the job's worker is killed, on ${name}`, async (t) => {
     const fleet = await crewOf(t, 2);
     const host = await fleet.start('work');
     const [waiter, heir] = await Promise.all([fleet.start(), fleet.start()]);
@@ -142,7 +148,7 @@ for (const { name, test, crewOf } of [shared, etcd]) {
     t.deepEqual(await Promise.all(results), ['result of survives', 'RAFT_LEASE_ENDED']);
   });
 
-  test(`cancel reaches a job in another process, also a frozen one, on ${name}`, async (t) => {
+  test(`cancel() aborts a job in another process, even a frozen one, on ${name}`, async (t) => {
     const fleet = await crewOf(t, 1);
     const [other, worker] = [await fleet.start(), await fleet.start()];
     await fleet.ask(worker, 'work', { leaseTtlMs: 600_000 });
@@ -154,7 +160,7 @@ for (const { name, test, crewOf } of [shared, etcd]) {
       t.true(await fleet.ask(other, 'q', 'cancel', id));
       t.deepEqual(await fleet.ask(other, 'q', 'counts'), none);
       if (name === 'awake') await fleet.heard({ event: 'aborted', name });
-      // The frozen one finds this message when it wakes up, perhaps before it knows of the cancel.
+      // The frozen worker reads this message when it resumes, possibly before it sees the cancel.
       const releasing = fleet.ask(worker, 'release');
       worker.child.kill('SIGCONT');
       await releasing;

@@ -1,4 +1,7 @@
-/** Bugs that the generated programs have found, each as a short story. Under virtual time. */
+/**
+ * Tests for regressions of queue bugs that the generated programs (test/generated/) have found. The
+ * tests run in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -6,7 +9,7 @@ import { gate, none, untilAbort, virtually } from './helpers.js';
 
 const ignore = () => {};
 
-/** The store, but `commit` stands for the commit of each atomic write, and is told its keys. */
+/** Wraps a store so that `commit` intercepts each atomic write, and receives its keys. */
 function withCommits(store, commit: (keys: string[], real: () => Promise<object>) => unknown) {
   const atomic = () => {
     const write = store.atomic();
@@ -41,7 +44,7 @@ for (const [how, end] of Object.entries(ends)) {
     }));
 }
 
-test('a replaced job does not run again when its worker has died', (t) =>
+test('a replaced job does not run again after its worker crashes', (t) =>
   virtually(async ({ sim, on, queue }) => {
     const started = [];
     await queue.add('old', { id: 'x' });
@@ -67,7 +70,7 @@ test('a job keeps its progress if its result cannot be stored', (t) =>
     t.like(await queue.job(id), { progress: 100, error: { code: 'RAFT_VALUE_NOT_CLONEABLE' } });
   }));
 
-test('progress whose write has failed is stored later, without a further call', (t) =>
+test('a progress update whose write failed is retried without another progress() call', (t) =>
   virtually(async ({ store }) => {
     let failures = 1;
     const fails = (keys) => keys.some((key) => key.includes('/progress/')) && failures-- > 0;
@@ -82,7 +85,7 @@ test('progress whose write has failed is stored later, without a further call', 
     t.is(failures, -1);
   }));
 
-test('`oldestDueMs` finds a job that waits to replace another, whatever its priority', (t) =>
+test('oldestDueMs includes a replacement that is waiting for a running job, whatever its priority', (t) =>
   virtually(async ({ queue }) => {
     await Promise.all(['low', 'high'].map((id) => queue.add('old', { id })));
     queue.work(untilAbort, { concurrency: 2 });

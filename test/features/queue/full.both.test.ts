@@ -1,4 +1,7 @@
-/** Workers empty a store that is full, or whose limits a restart has lowered. */
+/**
+ * Tests that workers can drain a queue when the store is full, or after a restart has lowered the
+ * store's limits.
+ */
 
 import { openQueue } from '../../../src/features/queue/index.js';
 import { openStore } from '../../../src/index.js';
@@ -17,7 +20,7 @@ async function open(t, options = {}) {
   return { store, queue: openQueue(store, 'q') };
 }
 
-/** Writes other keys, until the store refuses even the smallest one. */
+/** Writes unrelated keys until the store rejects even the smallest one. */
 async function fill(store, encode = (text: string): unknown => text): Promise<void> {
   let at = await store.count({ prefix: '~' });
   for (const bytes of [8_000, 400, 0]) {
@@ -29,7 +32,9 @@ async function fill(store, encode = (text: string): unknown => text): Promise<vo
   }
 }
 
-/** Rejects with the first error of the worker, which would otherwise try for ever. */
+/**
+ * Drains the queue. Rejects with the worker's first error, which it would otherwise retry forever.
+ */
 async function workOff(queue, handler, options = {}): Promise<void> {
   const worker = queue.work(handler, options);
   const failed = new Promise((_, reject) => worker.on('error', reject));
@@ -85,38 +90,44 @@ soak('a worker keeps going while other writers take all the space that it frees'
   t.deepEqual([await store.get('sent'), attempts.length], [10, 40]);
 });
 
-soak('a full store rejects a finish that adds more than its job frees', async (t) => {
-  const { store, queue } = await open(t, { storeBytesMax });
-  const { id } = await queue.add(1, { attemptsMax: 1 });
-  await fill(store);
+soak(
+  'a full store rejects a finish() that writes more bytes than completing the job frees',
+  async (t) => {
+    const { store, queue } = await open(t, { storeBytesMax });
+    const { id } = await queue.add(1, { attemptsMax: 1 });
+    await fill(store);
 
-  await workOff(queue, (job) => job.finish((tx) => tx.set('report', 'x'.repeat(2_000))));
+    await workOff(queue, (job) => job.finish((tx) => tx.set('report', 'x'.repeat(2_000))));
 
-  t.like(await queue.job(id), { state: 'failed', error: overloaded });
-  t.false(await store.has('report'));
-});
+    t.like(await queue.job(id), { state: 'failed', error: overloaded });
+    t.false(await store.has('report'));
+  },
+);
 
-soak('a full store accepts a finish whose new job fits, even if its hints do not', async (t) => {
-  const { store, queue } = await open(t, { storeBytesMax });
-  const next = openQueue(store, 'next');
-  await next.add(0, { group: 'g' });
-  await queue.add(0);
-  await workOff(queue, () => {});
-  // This job frees enough for the new one, but not for the keys of the hints and the fence.
-  await queue.add('x'.repeat(200), { attemptsMax: 1 });
-  await fill(store);
+soak(
+  'a full store accepts a finish() that adds a job if the job fits, even if its optional hint keys do not',
+  async (t) => {
+    const { store, queue } = await open(t, { storeBytesMax });
+    const next = openQueue(store, 'next');
+    await next.add(0, { group: 'g' });
+    await queue.add(0);
+    await workOff(queue, () => {});
+    // This job frees enough space for the new one, but not for its optional hint and fence keys.
+    await queue.add('x'.repeat(200), { attemptsMax: 1 });
+    await fill(store);
 
-  await workOff(queue, (job) => job.finish((tx) => next.add(1, { tx, group: 'g', priority: 5 })));
+    await workOff(queue, (job) => job.finish((tx) => next.add(1, { tx, group: 'g', priority: 5 })));
 
-  t.deepEqual([await queue.counts(), (await next.counts()).waiting], [none, 2]);
-});
+    t.deepEqual([await queue.counts(), (await next.counts()).waiting], [none, 2]);
+  },
+);
 
 soak('workers drain a store that was restarted with a limit far below its size', async (t) => {
   const dataDir = directoryOf(t);
   const before = await open(t, { dataDir });
   await addMixed(before.queue, 300);
   await before.queue.add(0, { delayMs: 1 });
-  // More than any reserve.
+  // Write more data than any reserved space could cover.
   for (let at = 0; at < 10; at += 1) await before.store.set(`~${at}`, 'x'.repeat(400_000));
   await before.store.close();
   const { store } = await open(t, { dataDir, storeBytesMax });
@@ -142,42 +153,49 @@ async function withLargeJobs(t, add) {
   return await open(t, { dataDir, valueBytesMax: 4_096 });
 }
 
-soak('jobs above a lowered valueBytesMax run, and fail after one attempt', async (t) => {
-  const { store, queue } = await withLargeJobs(t, async (add) => {
-    for (const number of [0, 1, 2]) await add(number);
-    for (const number of [3, 4, 5]) await add(number, { delayMs: 1, id: `job ${number}` });
-  });
-  const started = [];
+soak(
+  'jobs that exceed a lowered valueBytesMax still run, and fail permanently after one failed attempt',
+  async (t) => {
+    const { store, queue } = await withLargeJobs(t, async (add) => {
+      for (const number of [0, 1, 2]) await add(number);
+      for (const number of [3, 4, 5]) await add(number, { delayMs: 1, id: `job ${number}` });
+    });
+    const started = [];
 
-  await workOff(queue, ({ data, finish }) => {
-    started.push([data.number, data.padding.length]);
-    return mixed({ data: data.number, finish });
-  });
+    await workOff(queue, ({ data, finish }) => {
+      started.push([data.number, data.padding.length]);
+      return mixed({ data: data.number, finish });
+    });
 
-  t.deepEqual(
-    started.sort(),
-    [0, 1, 2, 3, 4, 5].map((number) => [number, 20_000]),
-  );
-  t.is(await store.get('sent'), 2);
-  const { jobs } = await queue.jobs('failed');
-  t.deepEqual(jobs.map(({ data }) => data.number).sort(), [2, 5]);
-  for (const { id } of jobs) t.true(await queue.retry(id));
-  await workOff(queue, () => {});
-  t.deepEqual(await queue.counts(), none);
-  t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 0);
-});
+    t.deepEqual(
+      started.sort(),
+      [0, 1, 2, 3, 4, 5].map((number) => [number, 20_000]),
+    );
+    t.is(await store.get('sent'), 2);
+    const { jobs } = await queue.jobs('failed');
+    t.deepEqual(jobs.map(({ data }) => data.number).sort(), [2, 5]);
+    for (const { id } of jobs) t.true(await queue.retry(id));
+    await workOff(queue, () => {});
+    t.deepEqual(await queue.counts(), none);
+    t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 0);
+  },
+);
 
-soak('a job above a lowered valueBytesMax also fails if it has no backoff', async (t) => {
-  const { queue } = await withLargeJobs(t, (add) => add(0, { backoffMs: 0, attemptsMax: 2 }));
-  let starts = 0;
+soak(
+  'a job that exceeds a lowered valueBytesMax is not retried even with backoffMs: 0',
+  async (t) => {
+    const { queue } = await withLargeJobs(t, (add) => add(0, { backoffMs: 0, attemptsMax: 2 }));
+    let starts = 0;
 
-  // Its attempts cannot be counted. The tenth one returns, so that the test ends in any case.
-  await workOff(queue, () => ++starts < 10 && Promise.reject(new Error('no mail server')));
+    // The job is too large to store its attempt count. The tenth run succeeds, so the test always
+    // ends.
+    await workOff(queue, () => ++starts < 10 && Promise.reject(new Error('no mail server')));
 
-  t.deepEqual([starts, await queue.counts()], [1, { ...none, failed: 1 }]);
-});
+    t.deepEqual([starts, await queue.counts()], [1, { ...none, failed: 1 }]);
+  },
+);
 
-soak('a full store lets jobs be retried, removed and cleared', async (t) => {
+soak('retry(), remove() and clear() work in a full store', async (t) => {
   const { store, queue } = await open(t, { storeBytesMax });
   const [failed, removed] = await queue.addMany([2, 2], { attemptsMax: 1 });
   await workOff(queue, mixed);
@@ -201,19 +219,22 @@ soak('a full store lets jobs be retried, removed and cleared', async (t) => {
 });
 
 for (const codec of ['balsa', 'json', 'bytes']) {
-  soak(`a full store accepts a schedule that it has, and no new one (${codec})`, async (t) => {
-    const { store, queue } = await open(t, { storeBytesMax, codec });
-    const options = { timeZone: 'Europe/Berlin', data: { to: ['ann'] }, timeoutMs: 1_000 };
-    await queue.schedule('digest', '0 3 * * *', options);
-    const declared = await queue.schedules();
-    await fill(store, codec === 'bytes' ? Buffer.from : undefined);
+  soak(
+    `a full store accepts an unchanged schedule again, but rejects a new one (${codec})`,
+    async (t) => {
+      const { store, queue } = await open(t, { storeBytesMax, codec });
+      const options = { timeZone: 'Europe/Berlin', data: { to: ['ann'] }, timeoutMs: 1_000 };
+      await queue.schedule('digest', '0 3 * * *', options);
+      const declared = await queue.schedules();
+      await fill(store, codec === 'bytes' ? Buffer.from : undefined);
 
-    await queue.schedule('digest', '0 3 * * *', options);
-    await t.throwsAsync(queue.schedule('other', '0 4 * * *'), overloaded);
+      await queue.schedule('digest', '0 3 * * *', options);
+      await t.throwsAsync(queue.schedule('other', '0 4 * * *'), overloaded);
 
-    t.deepEqual(await queue.schedules(), declared);
-    t.true(await queue.unschedule('digest'));
-  });
+      t.deepEqual(await queue.schedules(), declared);
+      t.true(await queue.unschedule('digest'));
+    },
+  );
 }
 
 soak('a schedule that is due in a full store adds its job once there is space', async (t) => {
@@ -253,36 +274,42 @@ test.serial(
   },
 );
 
-soak('addMany that runs into the limit says how many jobs it has added', async (t) => {
-  const { queue } = await open(t, { storeBytesMax: 2 ** 20 });
-  const list = Array.from({ length: 2_000 }, (_, at) => [at, 'x'.repeat(1_000)]);
+soak(
+  'when addMany() fills the store, details.addedCount reports how many jobs were added',
+  async (t) => {
+    const { queue } = await open(t, { storeBytesMax: 2 ** 20 });
+    const list = Array.from({ length: 2_000 }, (_, at) => [at, 'x'.repeat(1_000)]);
 
-  const { details } = await t.throwsAsync(queue.addMany(list), overloaded);
+    const { details } = await t.throwsAsync(queue.addMany(list), overloaded);
 
-  const { addedCount, outcome } = details;
-  t.true(addedCount > 0 && addedCount < list.length, `${addedCount}`);
-  t.deepEqual([outcome, await queue.counts()], ['unknown', { ...none, waiting: addedCount }]);
-  const started = [];
-  await workOff(queue, ({ data: [at] }) => started.push(at), { concurrency: 100 });
-  t.deepEqual(started, [...list.keys()].slice(0, addedCount));
-});
+    const { addedCount, outcome } = details;
+    t.true(addedCount > 0 && addedCount < list.length, `${addedCount}`);
+    t.deepEqual([outcome, await queue.counts()], ['unknown', { ...none, waiting: addedCount }]);
+    const started = [];
+    await workOff(queue, ({ data: [at] }) => started.push(at), { concurrency: 100 });
+    t.deepEqual(started, [...list.keys()].slice(0, addedCount));
+  },
+);
 
-soak('a full store completes jobs without their results, and runs none twice', async (t) => {
-  const { store, queue } = await open(t, { storeBytesMax });
-  const ids = await queue.addMany([0, 1], { keepMs: hourMs, group: 'a' });
-  await fill(store);
-  const [runs, reported] = [[], []];
-  await queue.pause();
-  await queue.resume();
-  await using worker = queue.work(async (job) => {
-    await job.progress(runs.push(job.data));
-    if (job.data === 1) await job.finish(() => {});
-    return 'x'.repeat(20_000);
-  });
-  worker.on('error', ({ code }) => reported.push(code));
+soak(
+  'a full store completes jobs without storing their results, and runs none of them twice',
+  async (t) => {
+    const { store, queue } = await open(t, { storeBytesMax });
+    const ids = await queue.addMany([0, 1], { keepMs: hourMs, group: 'a' });
+    await fill(store);
+    const [runs, reported] = [[], []];
+    await queue.pause();
+    await queue.resume();
+    await using worker = queue.work(async (job) => {
+      await job.progress(runs.push(job.data));
+      if (job.data === 1) await job.finish(() => {});
+      return 'x'.repeat(20_000);
+    });
+    worker.on('error', ({ code }) => reported.push(code));
 
-  for (const id of ids) await t.throwsAsync(queue.result(id), overloaded);
-  await worker.close();
-  t.deepEqual([runs, await queue.counts()], [[0, 1], none]);
-  t.deepEqual(reported, [overloaded.code, overloaded.code]);
-});
+    for (const id of ids) await t.throwsAsync(queue.result(id), overloaded);
+    await worker.close();
+    t.deepEqual([runs, await queue.counts()], [[0, 1], none]);
+    t.deepEqual(reported, [overloaded.code, overloaded.code]);
+  },
+);

@@ -1,10 +1,13 @@
-/** Jobs that wait for other jobs: groups, `replace`, and schedules that skip. Under virtual time. */
+/**
+ * Tests jobs that wait for other jobs: groups, `replace`, and schedules with `overlap: 'skip'`. The
+ * tests run in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
 import { soak, test } from '../../support/soak.js';
 import { drainedSoon, gate, none, noting, otherKeysOf, virtually } from './helpers.js';
 
-test('a group keeps its order across retries and snoozes, and goes on after a failed job', (t) =>
+test('a group keeps its order across retries and snoozes, and continues after a failed job', (t) =>
   virtually(async ({ queue, store }) => {
     const group = 'ann';
     await queue.addMany(['throws', 'snoozes', 'fails'], { group, backoffMs: 200 });
@@ -32,38 +35,40 @@ test('a group keeps its order across retries and snoozes, and goes on after a fa
     t.deepEqual(await otherKeysOf(store), []);
   }));
 
-soak('the jobs of a busy group are listed and changed like others, and cost no reads', (t) =>
-  virtually(async ({ queue, store }) => {
-    const ids = await queue.addMany([...Array(600).keys()], { group: 'busy' });
-    const spy = noting(store);
-    const [runs, held] = [[], gate()];
-    spy.queue.work(({ data }) => runs.push(data) && data === 0 && held, { concurrency: 2 });
-    await sleep(1_000);
-    spy.calls = [];
-    await queue.add('other', { group: 'idle' });
-    await sleep(1_000);
-    t.deepEqual(runs, [0, 'other']);
-    t.true(spy.calls.length < 12, `${spy.calls}`);
+soak(
+  'the waiting jobs of a busy group can be listed and removed, and cost idle workers no reads',
+  (t) =>
+    virtually(async ({ queue, store }) => {
+      const ids = await queue.addMany([...Array(600).keys()], { group: 'busy' });
+      const spy = noting(store);
+      const [runs, held] = [[], gate()];
+      spy.queue.work(({ data }) => runs.push(data) && data === 0 && held, { concurrency: 2 });
+      await sleep(1_000);
+      spy.calls = [];
+      await queue.add('other', { group: 'idle' });
+      await sleep(1_000);
+      t.deepEqual(runs, [0, 'other']);
+      t.true(spy.calls.length < 12, `${spy.calls}`);
 
-    await queue.pause();
-    await queue.add('plain');
-    const first = await queue.jobs('waiting', { limit: 2 });
-    const second = await queue.jobs('waiting', { limit: 2, after: first.next });
-    t.deepEqual(
-      [...first.jobs, ...second.jobs].map(({ data }) => data),
-      ['plain', 1, 2, 3],
-    );
-    t.like(await queue.job(ids[5]), { state: 'waiting', group: 'busy' });
-    t.deepEqual([await queue.remove(ids[1]), await queue.cancel(ids[0])], [true, true]);
-    held.open();
-    await sleep(200);
-    await queue.resume();
-    await sleep(200);
-    t.deepEqual(runs.slice(2, 5), ['plain', 2, 3]);
-  }),
+      await queue.pause();
+      await queue.add('plain');
+      const first = await queue.jobs('waiting', { limit: 2 });
+      const second = await queue.jobs('waiting', { limit: 2, after: first.next });
+      t.deepEqual(
+        [...first.jobs, ...second.jobs].map(({ data }) => data),
+        ['plain', 1, 2, 3],
+      );
+      t.like(await queue.job(ids[5]), { state: 'waiting', group: 'busy' });
+      t.deepEqual([await queue.remove(ids[1]), await queue.cancel(ids[0])], [true, true]);
+      held.open();
+      await sleep(200);
+      await queue.resume();
+      await sleep(200);
+      t.deepEqual(runs.slice(2, 5), ['plain', 2, 3]);
+    }),
 );
 
-test('a new worker frees a stored group whose job was finished by release 0.4.0', (t) =>
+test('a new worker unblocks a group that a 0.4.0 worker left marked as busy', (t) =>
   virtually(async ({ queue, store }) => {
     const prefix = 'balsa-queue/v1/q/';
     await queue.addMany([1, 2, 3], { group: 'ann' });
@@ -82,7 +87,7 @@ test('a new worker frees a stored group whose job was finished by release 0.4.0'
     t.deepEqual([runs, await otherKeysOf(store)], [[2, 3], []]);
   }));
 
-test('replace takes the place of a job, or runs after it', (t) =>
+test('add() with replace overwrites a waiting job, or runs after a running one', (t) =>
   virtually(async ({ queue, store }) => {
     const replace = (data, more) =>
       queue.add(data, { id: 'page', replace: true, keepMs: 900, ...more });
@@ -113,27 +118,29 @@ test('replace takes the place of a job, or runs after it', (t) =>
     t.deepEqual([runs, await otherKeysOf(store)], [[3, 5], []]);
   }));
 
-soak('a successor runs after the death of its job, and goes with its cancel', (t) =>
-  virtually(async ({ sim, on, queue, store }) => {
-    for (const id of ['dies', 'cancelled']) await queue.add('old', { id });
-    await on('a', (own) => void own.work(() => sleep(1e6), { concurrency: 2 }));
-    await sleep(500);
-    for (const id of ['dies', 'cancelled']) await queue.add(`new ${id}`, { id, replace: true });
-    t.true(await queue.cancel('cancelled'));
-    await sleep(100);
-    sim.crash('a');
-    const runs = [];
-    await queue.pause();
-    queue.work(({ data }) => void runs.push(data));
-    await sleep(3_000);
-    await queue.resume();
-    await drainedSoon(queue);
+soak(
+  "a replacement runs after the old job's worker crashes, and is deleted if the job is canceled",
+  (t) =>
+    virtually(async ({ sim, on, queue, store }) => {
+      for (const id of ['dies', 'cancelled']) await queue.add('old', { id });
+      await on('a', (own) => void own.work(() => sleep(1e6), { concurrency: 2 }));
+      await sleep(500);
+      for (const id of ['dies', 'cancelled']) await queue.add(`new ${id}`, { id, replace: true });
+      t.true(await queue.cancel('cancelled'));
+      await sleep(100);
+      sim.crash('a');
+      const runs = [];
+      await queue.pause();
+      queue.work(({ data }) => void runs.push(data));
+      await sleep(3_000);
+      await queue.resume();
+      await drainedSoon(queue);
 
-    t.deepEqual([runs, await otherKeysOf(store)], [['new dies'], []]);
-  }),
+      t.deepEqual([runs, await otherKeysOf(store)], [['new dies'], []]);
+    }),
 );
 
-soak('a schedule skips its times while its last job is not done', (t) =>
+soak("a schedule with overlap: 'skip' adds no job while its previous job is unfinished", (t) =>
   virtually(async ({ queue }) => {
     const declare = () =>
       queue.schedule('sync', '* * * * * *', { overlap: 'skip', backoffMs: 2_000 });
@@ -157,7 +164,7 @@ soak('a schedule skips its times while its last job is not done', (t) =>
   }),
 );
 
-soak('a long backlog of adds to one group does not delay a newer group', (t) =>
+soak('a long backlog in one group does not delay a newer group', (t) =>
   virtually(async ({ queue, store }) => {
     const add = (group) => store.transaction((tx) => queue.add(group, { group, tx }));
     await Promise.all(Array.from({ length: 2_000 }, () => add('busy')));

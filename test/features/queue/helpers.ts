@@ -1,4 +1,4 @@
-/** What the tests of the queue share. */
+/** Provides the setup, waits and spies that the queue tests share. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, type Queue } from '../../../src/features/queue/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
@@ -23,7 +23,7 @@ export function drained(queue: Queue): Promise<void> {
   });
 }
 
-/** The same under virtual time, where each look takes steps. */
+/** Like `drained`, for virtual time, where each poll uses up simulation steps. */
 export async function drainedSoon(queue: Queue, everyMs = 500): Promise<void> {
   for (;;) {
     const { waiting, delayed, active } = await queue.counts();
@@ -33,8 +33,8 @@ export async function drainedSoon(queue: Queue, everyMs = 500): Promise<void> {
 }
 
 /**
- * Runs a test under virtual time, without random faults. `on` runs code as one process of a
- * program, with its own handle of the queue.
+ * Runs a test in virtual time, without random faults. `on` runs code as a named process that has
+ * its own queue handle.
  */
 export async function virtually(run, options = {}): Promise<void> {
   await simulate({ seed: 1, faults: 'none', shrink: false, ...options }, (sim) => {
@@ -43,12 +43,12 @@ export async function virtually(run, options = {}): Promise<void> {
   });
 }
 
-/** Never ends by itself. */
+/** A handler that runs until its job is aborted. */
 export function untilAbort({ signal }): Promise<never> {
   return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 }
 
-/** The code of its error, or `undefined` if it resolves. */
+/** Resolves to the promise's error code, or to `undefined` if the promise resolves. */
 export function codeOf(promise: Promise<unknown>): Promise<string | undefined> {
   return promise.then(
     () => undefined,
@@ -56,14 +56,14 @@ export function codeOf(promise: Promise<unknown>): Promise<string | undefined> {
   );
 }
 
-/** All keys but those that a queue without jobs keeps. */
+/** Returns all keys except those that an empty queue keeps. */
 export async function otherKeysOf(store): Promise<string[]> {
   const keys = [];
   for await (const key of store.keys()) keys.push(key);
   return keys.filter((key) => !/\/meta\/(?!next|notice)/.test(key));
 }
 
-/** A handle that notes its calls of the store. `beforeKeys` holds each read of keys up. */
+/** Opens a queue that records its store calls. `beforeKeys` runs before each read of keys. */
 export function noting(store, options = {}) {
   const spy = { calls: [] as string[], beforeKeys: async () => {} };
   const noted = { lease: (call) => store.lease(call) };

@@ -1,4 +1,9 @@
-/** An id takes one read of a transaction, although a successor has a second key. */
+/**
+ * Tests that checking a job id in a transaction takes only one of its reads.
+ *
+ * A "successor" is a job that was added with `replace` and waits for the running job with the same
+ * id. It has a separate key, which the check must also take into account.
+ */
 
 import { commitAll } from '../../../src/features/queue/changes.js';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -10,10 +15,12 @@ import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
 
-/** All that is left of an id between the end of its job and the succession. */
+/** The only key of an id after its job has completed and before its successor takes over. */
 const successorKey = `${prefixOf('q')}${successorPath}a`;
 
-/** Adds the id `a` after so many other reads. Resolves to `added` of each run. */
+/**
+ * Adds the id `a` after `reads` other reads. Resolves to `added` for each run of the transaction.
+ */
 async function addAfter(store, reads: number, inFirstRun = async () => {}): Promise<boolean[]> {
   const runs = [];
   await store.transaction(async (tx) => {
@@ -25,30 +32,39 @@ async function addAfter(store, reads: number, inFirstRun = async () => {}): Prom
   return runs;
 }
 
-onEachStore('a successor that appears during a transaction keeps its id', async (t, store) => {
-  const runs = await addAfter(store, 1, () => store.increment(successorKey));
+onEachStore(
+  'a successor that appears during a transaction prevents it from adding the same id',
+  async (t, store) => {
+    const runs = await addAfter(store, 1, () => store.increment(successorKey));
 
-  t.deepEqual(runs, [true, false]);
-});
+    t.deepEqual(runs, [true, false]);
+  },
+);
 
-onEachStore('the last read of a transaction finds a successor', async (t, store) => {
-  await store.increment(successorKey);
+onEachStore(
+  'add() detects an existing successor even if the transaction has only one read left',
+  async (t, store) => {
+    await store.increment(successorKey);
 
-  t.deepEqual(await addAfter(store, store.info().operationsMax - 1), [false]);
-});
+    t.deepEqual(await addAfter(store, store.info().operationsMax - 1), [false]);
+  },
+);
 
-onEachStore('the last read of a transaction guards an id', async (t, store) => {
-  const queue = openQueue(store, 'q');
+onEachStore(
+  'add() detects a concurrent job with the same id even if the transaction has only one read left',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
 
-  const runs = await addAfter(store, store.info().operationsMax - 1, () =>
-    queue.add(2, { id: 'a' }),
-  );
+    const runs = await addAfter(store, store.info().operationsMax - 1, () =>
+      queue.add(2, { id: 'a' }),
+    );
 
-  t.deepEqual(runs, [true, false]);
-  t.like(await queue.counts(), { waiting: 1 });
-});
+    t.deepEqual(runs, [true, false]);
+    t.like(await queue.counts(), { waiting: 1 });
+  },
+);
 
-/** Plays a worker that completes a replaced job, and stops before the succession. */
+/** Imitates a worker that completes a replaced job, and stops before the successor takes over. */
 async function leaveSuccessor(store): Promise<void> {
   const [queue, jobStore] = [openQueue(store, 'q'), new JobStore(store, 'q', traitsOf(store))];
   const { prefix } = jobStore;
@@ -61,7 +77,10 @@ async function leaveSuccessor(store): Promise<void> {
   await commitAll(jobStore, [{ job: await jobStore.find('a'), isCompleted: true }]);
 }
 
-/** The transaction has no room to check for the successor, which appears before it commits. */
+/**
+ * Adds a job in a transaction that has no read left to check for a successor, which appears before
+ * the commit.
+ */
 async function addBesideSuccessor(t, store, options) {
   const queue = openQueue(store, 'q');
   await store.transaction(async (tx) => {
@@ -89,7 +108,7 @@ onEachStore(
 );
 
 onEachStore(
-  'an id refers to the added job, not to the successor with the same id',
+  'if a job and a successor have the same id, job(), remove() and retry() act on the job',
   async (t, store) => {
     const queue = await addBesideSuccessor(t, store, { delayMs: hourMs });
 

@@ -1,10 +1,13 @@
-/** A last attempt has a key more than others, which must not take the room of its `finish`. */
+/**
+ * Tests `job.finish` in a job's last attempt. That attempt has one extra key, which must not reduce
+ * the number of writes that `finish` can make.
+ */
 import test from 'ava';
 import { settle, staged, upTo } from './cases.js';
 import { otherKeysOf } from './helpers.js';
 
 test.serial(
-  'the largest finish of a second attempt also fits in the last one, and leaves no key @slow',
+  'finish() can make as many writes in the last attempt as in earlier ones, and leaves no extra key @slow',
   staged(async (t, { store, queue, work, drained }) => {
     // The job, its id and a counter take the other writes.
     const keys = upTo(store.info().operationsMax - 3).map(String);
@@ -23,7 +26,7 @@ test.serial(
 );
 
 test.serial(
-  'the finish of a last attempt does not run again after a wrong option',
+  'in the last attempt, a finish() callback that passes an invalid option is not run again',
   staged(async (t, { queue, work, drained }) => {
     const runs = [];
     await queue.add(1, { backoffMs: 0 });

@@ -1,4 +1,7 @@
-/** Workers whose view of the limits has just become outdated. Under virtual time. */
+/**
+ * Tests workers whose view of the queue's limits has just become outdated. The tests run in virtual
+ * time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -6,7 +9,7 @@ import { simulateEach } from '../../lab/test/many-seeds.js';
 import { settle, upTo } from './cases.js';
 import { gate, virtually } from './helpers.js';
 
-test('each worker starts a job when a limit is lifted just after an add @slow', async (t) => {
+test('every worker starts a job when a rate limit is removed just after a job is added @slow', async (t) => {
   await simulateEach({ seeds: [1], faults: 'none', shrink: false }, async ({ cluster }) => {
     for (const afterMs of upTo(8)) {
       const queue = openQueue(cluster, `after ${afterMs}`);
@@ -28,7 +31,7 @@ for (const [activeMax, afterMs] of [
   [1, 300],
   [3, 10],
 ]) {
-  test(`jobs start in order under activeMax ${activeMax} after one more worker has joined @slow`, async (t) => {
+  test(`with activeMax: ${activeMax}, jobs start in order after an additional worker has joined @slow`, async (t) => {
     await simulateEach({ seeds: [1, 2, 3], faults: 'none', shrink: false }, async ({ cluster }) => {
       const queue = openQueue(cluster, 'q');
       const started = [];
@@ -49,7 +52,7 @@ for (const [activeMax, afterMs] of [
   });
 }
 
-test('no job overtakes one whose claim is in flight while a worker joins beyond activeMax', (t) =>
+test("jobs start in order if a second worker joins while the first one's claim is in flight under activeMax: 1", (t) =>
   virtually(async ({ store, queue }) => {
     const started = [];
     const handler = ({ data }) => started.push(data) && sleep(100);
@@ -69,7 +72,7 @@ test('no job overtakes one whose claim is in flight while a worker joins beyond 
     t.deepEqual(started, upTo(3));
   }));
 
-/** Each commit with a claim waits for the gate. */
+/** Holds back each commit that claims jobs until the returned gate is opened. */
 function holdClaims(store) {
   const claims = Object.assign(gate(), { count: 0 });
   const atomic = store.atomic.bind(store);

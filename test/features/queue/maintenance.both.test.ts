@@ -1,4 +1,7 @@
-/** How workers share work, what they read, and which failed jobs they keep. Under virtual time. */
+/**
+ * Tests how workers share work, the `oldestDueMs` metric, how much workers read, and which failed
+ * jobs they keep. The tests run in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
 import { soak, test } from '../../support/soak.js';
@@ -7,7 +10,7 @@ import { drainedSoon, gate, untilAbort, virtually } from './helpers.js';
 const fail = () => sleep(5).then(() => Promise.reject(new Error('no')));
 const failedIn = async (queue) => (await queue.jobs('failed')).jobs.map(({ data }) => data[0]);
 
-test('idle workers share each bulk', (t) =>
+test('idle workers share each batch of new jobs evenly', (t) =>
   virtually(async ({ queue }) => {
     const ran = [0, 0, 0];
     for (const at of ran.keys()) queue.work(() => sleep(50, ran[at]++), { concurrency: 10 });
@@ -45,7 +48,7 @@ soak('oldestDueMs finds the oldest job behind newer ones, in any priority or gro
 );
 
 for (const how of ['delayed jobs have become due', 'other groups have been emptied']) {
-  soak(`oldestDueMs finds a group's job that let newer jobs go first, after ${how}`, (t) =>
+  soak(`oldestDueMs finds a group's job that is queued behind newer jobs, after ${how}`, (t) =>
     virtually(async ({ queue }) => {
       const hasDelays = how.startsWith('delayed');
       const groups = hasDelays ? ['g'] : [...'abcdefg'];
@@ -96,7 +99,7 @@ soak("oldestDueMs does not read the backlog that is ahead of a group's job", (t)
   }),
 );
 
-soak('a due schedule reads no other one', (t) =>
+soak('a due schedule is processed without reading the other schedules', (t) =>
   virtually(async ({ store, queue }) => {
     await Promise.all([1, 2, 3].map((name) => queue.schedule(`${name}`, '@yearly')));
     await queue.schedule('tick', '* * * * * *');
@@ -137,7 +140,7 @@ soak('failed jobs stay within failedBytesMax, including those from before the li
   }),
 );
 
-soak('a failed job is removed after failedKeepMs, without another failure', (t) =>
+soak('a failed job is removed after failedKeepMs, even if no other job fails', (t) =>
   virtually(async ({ store, queue }) => {
     openQueue(store, 'q', { failedKeepMs: 5_000 }).work(fail);
     const seen = [];
@@ -151,7 +154,7 @@ soak('a failed job is removed after failedKeepMs, without another failure', (t) 
   }),
 );
 
-soak('many workers start a few at a time, and one that waits for its turn can close', (t) =>
+soak('100 workers start 32 at a time, and one that is still waiting to start can be closed', (t) =>
   virtually(async ({ store }) => {
     const names = Array.from({ length: 100 }, (_, at) => `tenant ${at}`).sort();
     await Promise.all(names.map((name) => openQueue(store, name).addMany([1, 2, 3])));

@@ -1,10 +1,11 @@
+/** Tests that jobs keep their insertion order when one producer's responses are slow. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
 
 test.serial(
-  'a job stays behind those that others have added while its handle was reading',
+  'a job from a slow producer is ordered after the jobs that others added while it was reading',
   async (t) => {
     let order: string[];
 

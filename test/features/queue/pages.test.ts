@@ -1,4 +1,7 @@
-/** Pages of jobs from both ends, and changes of all failed jobs. Under virtual time. */
+/**
+ * Tests paging through jobs in both directions, and retrying all failed jobs. The tests run in
+ * virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { changeFailedJobs } from '../../../src/features/queue/bulk.js';
@@ -17,7 +20,7 @@ async function listAll(queue, state: string, options: object) {
   return all;
 }
 
-test('in each state and for each page size, reverse lists the same jobs backwards @slow', (t) =>
+test('jobs() with reverse lists the same jobs backwards, for every state and page size @slow', (t) =>
   virtually(async ({ queue }) => {
     const held = gate();
     const five = (data: string, options = {}) => queue.addMany(Array(5).fill(data), options);
@@ -32,7 +35,7 @@ test('in each state and for each page size, reverse lists the same jobs backward
     await sleep(1_000);
     await five('later', { delayMs: 3_600_000 });
     for (const group of [undefined, 'a', 'b']) await five('waits', { group });
-    // Meanwhile the worker gives the first job of each group its turn.
+    // Meanwhile the worker admits the first job of each group.
     t.is((await queue.jobs('waiting')).jobs.length, 15);
     await sleep(1_000);
 
@@ -53,7 +56,7 @@ test('two concurrent retries of all failed jobs run each job once, even if it fa
     const runs = [];
     queue.work(({ id }) => Promise.reject(runs.push(id)), { concurrency: 32 });
     await sleep(1_000);
-    // It reads each job long after it has listed it.
+    // A slow store, so that each job is read long after it was listed.
     const slow = new Proxy(store, {
       get: (_, name) => {
         if (name === 'entry') return (key: string) => sleep(1_000).then(() => store.entry(key));

@@ -1,4 +1,4 @@
-/** Queue calls inside a transaction's callback that are not awaited, or that lack `{ tx }`. */
+/** Tests queue calls inside a transaction callback that are not awaited, or that omit `{ tx }`. */
 import { once } from 'node:events';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { codeOf } from '../../api/suite/stage.js';
@@ -7,7 +7,7 @@ import { onTextStores } from '../adapters/stores.js';
 const refused = 'RAFT_INVALID_OPTION';
 
 onTextStores(
-  'a transaction commits with the queue calls that it did not await',
+  "a transaction's commit includes the queue calls that its callback did not await",
   async (t, store) => {
     const queue = openQueue(store, 'pending');
     await queue.add('old', { id: 'old' });
@@ -29,7 +29,7 @@ onTextStores(
 );
 
 onTextStores(
-  'a failed add fails its transaction, unless the callback awaits it',
+  'a failed add() fails its transaction, unless the callback awaits it and handles the error',
   async (t, store) => {
     const queue = openQueue(store, 'failing');
     const add = (tx) => queue.add('job', { tx, priority: Number.NaN });
@@ -50,26 +50,32 @@ onTextStores(
   },
 );
 
-onTextStores('job.finish commits with an add that it did not await', async (t, store) => {
-  const [first, next] = [openQueue(store, 'first'), openQueue(store, 'next')];
-  await first.add('job');
+onTextStores(
+  'the commit of job.finish() includes an add() that its callback did not await',
+  async (t, store) => {
+    const [first, next] = [openQueue(store, 'first'), openQueue(store, 'next')];
+    await first.add('job');
 
-  await using worker = first.work((job) => job.finish((tx) => void next.add('job', { tx })));
-  await once(worker, 'completed', { signal: AbortSignal.timeout(20_000) });
+    await using worker = first.work((job) => job.finish((tx) => void next.add('job', { tx })));
+    await once(worker, 'completed', { signal: AbortSignal.timeout(20_000) });
 
-  t.is((await next.counts()).waiting, 1);
-});
+    t.is((await next.counts()).waiting, 1);
+  },
+);
 
-onTextStores('an add without tx is refused only if a transaction awaits it', async (t, store) => {
-  const queue = openQueue(store, 'outside');
-  let background: Promise<unknown> | undefined;
+onTextStores(
+  'add() without tx inside a transaction is rejected only if the callback awaits it',
+  async (t, store) => {
+    const queue = openQueue(store, 'outside');
+    let background: Promise<unknown> | undefined;
 
-  t.is(await codeOf(() => store.transaction(() => queue.add('awaited'))), refused);
-  await store.transaction(async () => {
-    background = queue.add('background');
-    await queue.counts();
-  });
-  await background;
+    t.is(await codeOf(() => store.transaction(() => queue.add('awaited'))), refused);
+    await store.transaction(async () => {
+      background = queue.add('background');
+      await queue.counts();
+    });
+    await background;
 
-  t.is((await queue.counts()).waiting, 1);
-});
+    t.is((await queue.counts()).waiting, 1);
+  },
+);

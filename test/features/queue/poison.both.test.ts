@@ -1,4 +1,8 @@
-/** A job that kills its process fails alone. Under virtual time. */
+/**
+ * Tests that a poison job, which crashes its process, fails without making other jobs fail. The
+ * jobs that were running during a crash are "suspects", and are retried in isolation. The tests run
+ * in virtual time.
+ */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -38,7 +42,7 @@ const long = async ({ data }, kill) => {
   if (data.startsWith('poison')) kill();
 };
 
-soak('long neighbours in its own queue and in another one are completed', (t) =>
+soak('long jobs that run alongside a poison job complete, in its queue and in another one', (t) =>
   virtually(async (world) => {
     await world.queue.addMany(['a', 'b', 'poison', 'c']);
     await openQueue(world.store, 'other').addMany(['d', 'e']);
@@ -54,7 +58,7 @@ soak('long neighbours in its own queue and in another one are completed', (t) =>
   }),
 );
 
-soak('of two poison jobs, each fails, and no other job', (t) =>
+soak('two poison jobs both fail, and no other job does', (t) =>
   virtually(async (world) => {
     await world.queue.addMany(['poison 1', 'a', 'b', 'poison 2', 'c']);
 
@@ -67,7 +71,7 @@ soak('of two poison jobs, each fails, and no other job', (t) =>
   }),
 );
 
-soak('a job that began its last attempt alone outlasts a poison job that comes later', (t) =>
+soak('a job in its last attempt completes even if a poison job is added while it runs', (t) =>
   virtually(async (world) => {
     await world.queue.add('flaky');
     const run = async (job, kill) => {
@@ -81,7 +85,7 @@ soak('a job that began its last attempt alone outlasts a poison job that comes l
   }),
 );
 
-soak('a suspect that waits for another job holds it back only for a while', (t) =>
+soak("a suspect job that waits for another job's result blocks that job only temporarily", (t) =>
   virtually(async (world) => {
     await world.queue.addMany(['waits', 'poison']);
     const run = async (job, kill, own) => {
@@ -90,24 +94,26 @@ soak('a suspect that waits for another job holds it back only for a while', (t) 
       const other = openQueue(own, 'other');
       await other.result((await other.add('part', { keepMs: 1_000 })).id);
     };
-    // So the other queue's job is the first suspect, and nobody clears it.
+    // This makes the other queue's job the first suspect, and nothing proves it harmless.
     await openQueue(world.store, 'first').add('waits');
 
     t.deepEqual((await survive(world, ['first', 'q', 'other'], run)).failed, [['poison', 3]]);
   }),
 );
 
-soak('a job with one or two attempts gets no further run', (t) =>
-  virtually(async (world) => {
-    for (const attemptsMax of [1, 2]) await world.queue.add(`${attemptsMax}`, { attemptsMax });
-    await world.queue.add('poison');
+soak(
+  'a job with attemptsMax of 1 or 2 gets no extra attempt after a poison job crashes its process',
+  (t) =>
+    virtually(async (world) => {
+      for (const attemptsMax of [1, 2]) await world.queue.add(`${attemptsMax}`, { attemptsMax });
+      await world.queue.add('poison');
 
-    const { failed } = await survive(world, ['q'], long);
+      const { failed } = await survive(world, ['q'], long);
 
-    t.deepEqual(failed, [
-      ['1', 1],
-      ['2', 2],
-      ['poison', 3],
-    ]);
-  }),
+      t.deepEqual(failed, [
+        ['1', 1],
+        ['2', 2],
+        ['poison', 3],
+      ]);
+    }),
 );

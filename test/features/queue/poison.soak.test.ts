@@ -1,12 +1,17 @@
-/** Jobs that kill their process with SIGKILL, which a supervisor starts again. Only they fail. */
+/**
+ * Tests poison jobs that kill their process with SIGKILL, which a supervisor restarts. Only the
+ * poison jobs may fail.
+ */
 import { upTo } from './cases.js';
 import { etcd, shared } from './fixtures/engines.js';
 import type { Fleet, Member } from './fixtures/fleet.js';
 
-/** The neighbours outlast the second by which the starts of suspects differ. */
+/**
+ * Harmless jobs run for longer than the one second by which retries after a crash are staggered.
+ */
 const long = (name: string, more = {}) => ({ name, ms: 1_300, ...more });
 const poison = (name: string, ms = 100) => ({ name, ms, isPoison: true });
-/** Its first death meets its last attempt. */
+/** A job that throws twice, so that the first crash hits its last attempt. */
 const tired = long('tired', { throws: 2 });
 
 const all = { q: [long('a'), poison('p'), tired], other: [poison('r', 400), long('b')] };
@@ -17,7 +22,7 @@ const cases = [
   [etcd, 1, 'another one, and a job in its last attempt', all],
 ] as const;
 
-/** Starts a process again and again, until one finds nothing left to do. */
+/** Restarts a process until one of them drains the queues. */
 async function supervise(fleet: Fleet): Promise<Member> {
   for (;;) {
     const member = await fleet.start();
@@ -27,7 +32,7 @@ async function supervise(fleet: Fleet): Promise<Member> {
 }
 
 for (const [{ name, test, crewOf }, processes, beside, jobs] of cases) {
-  test(`only a poison job fails when it runs alongside ${beside} (${processes} on ${name})`, async (t) => {
+  test(`only poison jobs fail when one runs alongside ${beside} (processes: ${processes}, on ${name})`, async (t) => {
     const fleet = await crewOf(t, 4);
     const first = await fleet.start();
     const each = Object.entries(jobs).flatMap(([queue, list]) => list.map((job) => [queue, job]));

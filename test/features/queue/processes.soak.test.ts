@@ -1,4 +1,7 @@
-/** The promises of the queue for real processes and threads that are killed, frozen or blocked. */
+/**
+ * Tests the queue's guarantees with real processes and threads that are killed, frozen or blocked.
+ * In a shared store, the host is the process that runs the nodes, and a guest is any other process.
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -19,7 +22,7 @@ import { Fleet, type Member } from './fixtures/fleet.js';
 import { drained, gate, none } from './helpers.js';
 
 const test = ava.serial;
-/** No test lasts so long. So whatever is taken over has not waited for a TTL. */
+/** Longer than any test, which proves that a takeover did not wait for a lease to expire. */
 const leaseTtlMs = 86_400_000;
 const patient = { requestTimeoutMs: 60_000 };
 
@@ -29,7 +32,7 @@ function sharedFleet(t, work, options = {}) {
   return { fleet, open: () => openStore(shared) };
 }
 
-test('no job is lost, and each finish happens once, under SIGKILL and SIGSTOP', async (t) => {
+test('no job is lost, and each finish() commits once, under SIGKILL and SIGSTOP', async (t) => {
   const { fleet } = sharedFleet(t, { concurrency: 4, leaseTtlMs }, { requestTimeoutMs: 1_000 });
   const start = () => fleet.start('work', 'declare', 'sell');
   let members = [await start(), ...(await Promise.all([start(), start()]))];
@@ -110,7 +113,7 @@ const stalls = [
 ] as const;
 
 for (const [who, kind, place] of stalls) {
-  test(`a ${who} keeps its job, and the others run delayed jobs and schedules`, async (t) => {
+  test(`a ${who} keeps its job, while another worker runs delayed and scheduled jobs`, async (t) => {
     const { fleet } = sharedFleet(t, { concurrency: 2, leaseTtlMs: 100 });
     const file = join(directoryOf(t), 'go on');
     const members = [await fleet.start(), await fleet.start()];
@@ -124,7 +127,7 @@ for (const [who, kind, place] of stalls) {
     await fleet.ask(other, 'add', { name: 'delayed' }, { delayMs: 200 });
     await fleet.heard({ event: 'finished', key: 'sent/delayed' });
     await fleet.ask(other, 'declare');
-    // That is ten times the TTL.
+    // Two ticks take at least ten times the lease's TTL.
     await fleet.until(() => fleet.ticks.length >= 2);
     stalled.child.kill('SIGCONT');
     writeFileSync(file, '');
@@ -137,10 +140,10 @@ for (const [who, kind, place] of stalls) {
   });
 }
 
-test('each due time of a schedule that three processes declare adds one job', async (t) => {
+test('a schedule that three processes declare adds exactly one job per due time', async (t) => {
   const { fleet } = sharedFleet(t, {});
   const members = await Promise.all([1, 2, 3].map(() => fleet.start('work')));
-  // A worker merges the due times before its start. So all of them start first.
+  // A worker merges the due times from before its start into one job, so start all workers first.
   for (const member of members) await fleet.ask(member, 'add', { kind: 'hold', name: 'joined' });
   await fleet.until(() => fleet.all({ event: 'started' }).length === 3);
   const askAll = (command) => Promise.all(members.map((member) => fleet.ask(member, command)));
@@ -149,7 +152,7 @@ test('each due time of a schedule that three processes declare adds one job', as
   await askAll('declare');
   await fleet.until(() => fleet.ticks.length > 0);
   await askAll('declare');
-  // The workers take turns. Behind a frozen host they all find the next two times due.
+  // Freeze the host, so that all workers find the next two times due at the same moment.
   const [{ child: host }] = await fleet.byRole(members);
   const dueAt = fleet.ticks.at(-1) + 2_000;
   host.kill('SIGSTOP');
@@ -186,7 +189,7 @@ test('a job that kills its process is marked as failed, and the jobs running wit
   t.deepEqual(await store.getMany(['sent/0', 'sent/1', 'sent/2']), [undefined, 1, 1]);
 });
 
-test('a store that is not shared continues its jobs after SIGKILL', async (t) => {
+test('jobs in an unshared on-disk store resume after the process is killed and restarted', async (t) => {
   const options = { dataDir: directoryOf(t), ...patient };
   const fleet = new Fleet(t, [options], { concurrency: 4 });
 
@@ -200,7 +203,7 @@ test('a store that is not shared continues its jobs after SIGKILL', async (t) =>
   await fleet.checkBooks(t, await fleet.start('work'));
 });
 
-test('a worker that is closed while it joins reports no error', async (t) => {
+test('a worker that is closed while it is starting reports no error', async (t) => {
   await using store = await openStore({ size: 1, ...patient });
   const errors = [];
 

@@ -1,4 +1,7 @@
-/** The promises of the queue, as programs for `simulate`. The mutation tests run them, too. */
+/**
+ * Provides programs for `simulate` that check the queue's guarantees. The mutation tests also run
+ * them.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -52,13 +55,13 @@ async function valuesOf(store, prefix: string): Promise<Record<string, unknown>>
   return values;
 }
 
-/** Virtual time may have to pass through a long pause. */
+/** The wait is long, because virtual time may have to pass through a long pause fault. */
 async function patiently(condition: () => Promise<boolean>): Promise<void> {
   for (let ms = 100; !(await condition()); ms *= 1.5) await sleep(ms);
 }
 
 export const programs = {
-  'no job is lost, each finish happens once, and no attempt runs twice': async (sim) => {
+  'no job is lost, each finish() commits once, and no attempt runs twice': async (sim) => {
     const queue = openQueue(sim.cluster, 'q');
     const attempts = new Set();
     const returned = new Set();
@@ -83,7 +86,7 @@ export const programs = {
       });
     });
 
-    // An order whose outcome was unknown may commit late. Then its job still waits.
+    // An order whose outcome was unknown may commit late, in which case its job is still waiting.
     const { revision } = await sim.cluster.atomic().commit();
     const at = { entries: (range) => sim.cluster.entries(range, { revision }) };
     const sent = await valuesOf(at, 'sent/');
@@ -97,7 +100,7 @@ export const programs = {
     assert.deepEqual([returned.size, twice], [2, []]);
   },
 
-  'each due time of a schedule adds one job, whoever declares it': async (sim) => {
+  'a schedule adds one job per due time, whichever processes declare it': async (sim) => {
     const queue = openQueue(sim.cluster, 'q');
     const declare = (store) =>
       openQueue(store, 'q').schedule('tick', '*/20 * * * * *', { attemptsMax: 100, backoffMs: 20 });

@@ -1,4 +1,7 @@
-/** Bad input, and errors that are not the handler's. */
+/**
+ * Tests the queue's argument validation, its handling of job data and thrown values, and errors
+ * that don't come from a handler.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import test from 'ava';
@@ -82,7 +85,7 @@ test('an invalid argument is rejected with an error that names it, and nothing i
   t.is(await store.count(), 0);
 });
 
-test('an option under a similar name gets a suggestion', async (t) => {
+test('the error for the option maxAttempts suggests attemptsMax', async (t) => {
   await using store = await open();
 
   await t.throwsAsync(openQueue(store, 'q').add(1, { maxAttempts: 3 }), {
@@ -91,7 +94,7 @@ test('an option under a similar name gets a suggestion', async (t) => {
   });
 });
 
-test('data comes back as a value of the store does', async (t) => {
+test('job data supports the same types as store values', async (t) => {
   await using store = await open();
   const queue = openQueue(store, 'q');
   const list = [undefined, null, '', new Map([[1n, new Date(0)]]), new Uint8Array([1, 2])];
@@ -103,7 +106,7 @@ test('data comes back as a value of the store does', async (t) => {
   );
 });
 
-test('two calls in one transaction add one job of an id', async (t) => {
+test('two add() calls with the same id in one transaction add only one job', async (t) => {
   await using store = await open();
   const queue = openQueue(store, 'q');
   const both = (tx) => Promise.all([1, 2].map((data) => queue.add(data, { tx, id: 'a' })));
@@ -112,39 +115,42 @@ test('two calls in one transaction add one job of an id', async (t) => {
   t.is((await queue.counts()).waiting, 1);
 });
 
-test.serial('a worker whose store is closed says so once, even without a listener', async (t) => {
-  const store = await open();
-  const queue = openQueue(store, 'q');
-  await queue.addMany([1, 2]);
-  const started = [gate(), gate()];
-  const workers = started.map((job) => queue.work((own) => new Promise(() => job.open(own))));
-  const errors = [];
-  workers[0].on('error', ({ code }) => errors.push(code));
-  const jobs = await Promise.all(started);
-  const warning = gate();
-  const { emitWarning } = process;
-  process.emitWarning = (_, options) => warning.open(options.code);
-  t.teardown(() => Object.assign(process, { emitWarning }));
+test.serial(
+  'a worker whose store is closed reports RAFT_STOPPED once, as a process warning if it has no listener',
+  async (t) => {
+    const store = await open();
+    const queue = openQueue(store, 'q');
+    await queue.addMany([1, 2]);
+    const started = [gate(), gate()];
+    const workers = started.map((job) => queue.work((own) => new Promise(() => job.open(own))));
+    const errors = [];
+    workers[0].on('error', ({ code }) => errors.push(code));
+    const jobs = await Promise.all(started);
+    const warning = gate();
+    const { emitWarning } = process;
+    process.emitWarning = (_, options) => warning.open(options.code);
+    t.teardown(() => Object.assign(process, { emitWarning }));
 
-  const ended = workers.map((worker) => new Promise((resolve) => worker.once('close', resolve)));
-  await store.close();
-  await Promise.all(ended);
+    const ended = workers.map((worker) => new Promise((resolve) => worker.once('close', resolve)));
+    await store.close();
+    await Promise.all(ended);
 
-  t.deepEqual([errors, await warning], [['RAFT_STOPPED'], 'BALSA_WORKER_ERROR']);
-  t.true(jobs.every(({ signal }) => signal.aborted));
-  await workers[0].close();
-  t.is(
-    (
-      await once(
-        queue.work(() => {}),
-        'error',
-      )
-    )[0].code,
-    'RAFT_STOPPED',
-  );
-});
+    t.deepEqual([errors, await warning], [['RAFT_STOPPED'], 'BALSA_WORKER_ERROR']);
+    t.true(jobs.every(({ signal }) => signal.aborted));
+    await workers[0].close();
+    t.is(
+      (
+        await once(
+          queue.work(() => {}),
+          'error',
+        )
+      )[0].code,
+      'RAFT_STOPPED',
+    );
+  },
+);
 
-test('a long list is not overtaken, and each job begins with the context of work @slow', async (t) => {
+test('add() does not overtake a long addMany(), and each handler runs in the async context of work() @slow', async (t) => {
   await using store = await open();
   const queue = openQueue(store, 'q');
   const list = Array.from({ length: 700 }, (_, at) => at);
@@ -162,7 +168,7 @@ test('a long list is not overtaken, and each job begins with the context of work
   t.deepEqual([started, [...contexts]], [[...list, 'last'], ['work']]);
 });
 
-test('a job keeps what an operator needs of anything that is thrown', (t) => {
+test('any thrown value is converted to a job error with a useful name, message and code', (t) => {
   const refused = new Error('ECONNREFUSED');
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();

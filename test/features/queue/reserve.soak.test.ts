@@ -1,4 +1,10 @@
-/** Jobs that fail, retry or snooze in a full store whose reserve they would outgrow. Under virtual time. */
+/**
+ * Tests jobs that fail, retry or snooze in a full store, in virtual time.
+ *
+ * A full store has reserved space (the reserve), which is divided into parts so that recording
+ * failures can't use up the space that leases and pausing need. A failure or snooze that finds no
+ * space is "parked": the job stays active until its worker can record the outcome.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -12,7 +18,7 @@ const count = 260;
 const fail = () => Promise.reject(new Error('no mail server '.repeat(20)));
 const failOnce = (job) => job.attempt === 1 && fail();
 
-/** About 30 kB of the first part of the reserve are left. A long name makes each key large. */
+/** Leaves about 30 kB of the first part of the reserve. A long queue name makes each key large. */
 function inFullStore(options, run) {
   return simulateEach(
     { seeds: [1], faults: 'none', shrink: false, size: 1, sizes },
@@ -34,7 +40,7 @@ function inFullStore(options, run) {
 
 const snoozed = new Set();
 const mixes = {
-  'fail for good': [fail, { attemptsMax: 1 }, { runs: count, failedTotal: count }],
+  'fail permanently': [fail, { attemptsMax: 1 }, { runs: count, failedTotal: count }],
   'fail twice': [fail, { attemptsMax: 2 }, { runs: 2 * count, failedTotal: count }],
 
   'fail once under activeMax': [
@@ -103,11 +109,11 @@ test.serial(
 );
 
 for (const [title, options] of Object.entries({
-  'of a group': { group: 'g' },
-  'that are kept': kept,
+  'in a group': { group: 'g' },
+  'with keepMs': kept,
 })) {
   test.serial(
-    `writes in finish for jobs ${title} leave space for leases, and no job is lost`,
+    `in a full store, finish() writes for jobs ${title} leave space for leases, and no job is lost`,
     (t) =>
       inFullStore({ ...options, attemptsMax: 1 }, async (queue, store) => {
         const report = (job) =>
@@ -171,29 +177,31 @@ for (const [title, [handler, end, options]] of Object.entries(departures)) {
   );
 }
 
-test.serial('the last attempts of a killed worker wait for space, and none is lost', (t) =>
-  inFullStore({ attemptsMax: 1 }, async (queue, store, sim) => {
-    const options = { concurrency: count + 20, leaseTtlMs: 2_000 };
-    await sim.run('old', (own) =>
-      openQueue(own, name)
-        .work(({ data }) => data === 'kept' || sleep(60_000), options)
-        .on('error', () => {}),
-    );
-    await sleep(1_000);
+test.serial(
+  'the last attempts of a killed worker are marked as failed once there is space, and none is lost',
+  (t) =>
+    inFullStore({ attemptsMax: 1 }, async (queue, store, sim) => {
+      const options = { concurrency: count + 20, leaseTtlMs: 2_000 };
+      await sim.run('old', (own) =>
+        openQueue(own, name)
+          .work(({ data }) => data === 'kept' || sleep(60_000), options)
+          .on('error', () => {}),
+      );
+      await sleep(1_000);
 
-    sim.crash('old');
-    queue.work(() => {}).on('error', () => {});
-    await sleep(6_000);
+      sim.crash('old');
+      queue.work(() => {}).on('error', () => {});
+      await sleep(6_000);
 
-    t.true((await queue.counts()).active > 0);
-    await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
-    await store.delete({ prefix: '~' });
-    await sleep(2_000);
-    t.like(await queue.metrics(), { active: 0, failed: count, failedTotal: count });
-  }),
+      t.true((await queue.counts()).active > 0);
+      await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
+      await store.delete({ prefix: '~' });
+      await sleep(2_000);
+      t.like(await queue.metrics(), { active: 0, failed: count, failedTotal: count });
+    }),
 );
 
-test.serial('an urgent job that a full store rejects uses none of the reserved space', (t) =>
+test.serial('a high-priority job that a full store rejects uses none of the reserved space', (t) =>
   inFullStore({}, async (_, store) => {
     const added = openQueue(store, 'other').add(0, { group: 'g', priority: 1 });
 
@@ -202,27 +210,31 @@ test.serial('an urgent job that a full store rejects uses none of the reserved s
   }),
 );
 
-test.serial('a worker backs off, and closes, if other calls have taken the whole reserve', (t) =>
-  inFullStore({}, async (_, store) => {
-    const queue = openQueue(store, 'other');
-    await store.transaction((tx) => queue.add(0, { tx, attemptsMax: 1 }), { reserveBytes: 2_000 });
-    let [runs, errors] = [0, 0];
-    const worker = queue.work((job) => (++runs === 1 ? job.snooze(1) : sleep(2_000).then(fail)));
-    worker.on('error', () => errors++);
-    await sleep(1_000);
-    const take = (at: number) =>
-      store
-        .atomic()
-        .set(`${at}`, 'x'.repeat(at < 200 ? 900 : 0))
-        .commit({ reserveBytes: 1_024 });
-    await Promise.allSettled(upTo(250).map(take));
-    await sleep(4_000);
+test.serial(
+  'a worker backs off, and can still close, if other calls have used the whole reserve',
+  (t) =>
+    inFullStore({}, async (_, store) => {
+      const queue = openQueue(store, 'other');
+      await store.transaction((tx) => queue.add(0, { tx, attemptsMax: 1 }), {
+        reserveBytes: 2_000,
+      });
+      let [runs, errors] = [0, 0];
+      const worker = queue.work((job) => (++runs === 1 ? job.snooze(1) : sleep(2_000).then(fail)));
+      worker.on('error', () => errors++);
+      await sleep(1_000);
+      const take = (at: number) =>
+        store
+          .atomic()
+          .set(`${at}`, 'x'.repeat(at < 200 ? 900 : 0))
+          .commit({ reserveBytes: 1_024 });
+      await Promise.allSettled(upTo(250).map(take));
+      await sleep(4_000);
 
-    const errorsBefore = errors;
-    const isClosed = await Promise.race([worker.close().then(() => true), sleep(16_000, false)]);
+      const errorsBefore = errors;
+      const isClosed = await Promise.race([worker.close().then(() => true), sleep(16_000, false)]);
 
-    t.true(isClosed && errorsBefore > 0 && errorsBefore < 12, `${[isClosed, errorsBefore]}`);
-  }),
+      t.true(isClosed && errorsBefore > 0 && errorsBefore < 12, `${[isClosed, errorsBefore]}`);
+    }),
 );
 
 /** 50 jobs wait, and other data has taken the first part of the reserve. */
@@ -254,31 +266,29 @@ function failingFirst(failures) {
   return { handler, seen };
 }
 
-/** `change` comes when each worker has two failures that have found no room. */
+/** `change` runs when each worker has two parked failures. */
 const underLimit = [
   { title: 'one worker', workers: 1 },
   { title: 'two workers', workers: 2 },
   { title: 'a worker joins', workers: 2, change: (_, work) => work() },
   { title: 'a pause', workers: 3, change: (queue) => queue.pause().then(() => queue.resume()) },
-  { title: 'it is lowered', workers: 3, to: 1, change: (q) => q.setLimits({ activeMax: 1 }) },
+  { title: 'a lower limit', workers: 3, to: 1, change: (q) => q.setLimits({ activeMax: 1 }) },
 ];
 
 for (const { title, workers, change, to = workers } of underLimit) {
-  test.serial(
-    `failures that find no space do not stall the backlog under activeMax: ${title}`,
-    (t) =>
-      withoutReserve(workers, async (queue) => {
-        const { handler, seen } = failingFirst(2 * workers);
-        const work = () => queue.work(handler).on('error', () => {});
+  test.serial(`parked failures do not stall the backlog under activeMax: ${title}`, (t) =>
+    withoutReserve(workers, async (queue) => {
+      const { handler, seen } = failingFirst(2 * workers);
+      const work = () => queue.work(handler).on('error', () => {});
 
-        upTo(workers).forEach(work);
-        await sleep(400);
-        await change?.(queue, work);
-        seen.most = 0;
-        await sleep(40_000);
+      upTo(workers).forEach(work);
+      await sleep(400);
+      await change?.(queue, work);
+      seen.most = 0;
+      await sleep(40_000);
 
-        t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, to]);
-      }),
+      t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, to]);
+    }),
   );
 }
 
@@ -291,25 +301,27 @@ const manyFailures = [
 
 for (const shape of manyFailures) {
   const { workers, concurrency, activeMax, failures, isLong = false } = shape;
-  test.serial(`more failures than activeMax stall no backlog: ${JSON.stringify(shape)}`, (t) =>
-    withoutReserve(activeMax, async (queue) => {
-      const { handler, seen } = failingFirst(failures);
-      const run = (job) => (isLong && job.data === 0 ? sleep(600_000) : handler(job));
+  test.serial(
+    `the backlog drains even if there are more parked failures than activeMax: ${JSON.stringify(shape)}`,
+    (t) =>
+      withoutReserve(activeMax, async (queue) => {
+        const { handler, seen } = failingFirst(failures);
+        const run = (job) => (isLong && job.data === 0 ? sleep(600_000) : handler(job));
 
-      for (const _ of upTo(workers)) queue.work(run, { concurrency }).on('error', () => {});
-      await sleep(400);
-      await queue.pause();
-      await queue.resume();
-      await sleep(40_000);
+        for (const _ of upTo(workers)) queue.work(run, { concurrency }).on('error', () => {});
+        await sleep(400);
+        await queue.pause();
+        await queue.resume();
+        await sleep(40_000);
 
-      t.is((await queue.metrics()).completedTotal, 50 - Number(isLong));
-      t.is(seen.most, activeMax - Number(isLong));
-    }),
+        t.is((await queue.metrics()).completedTotal, 50 - Number(isLong));
+        t.is(seen.most, activeMax - Number(isLong));
+      }),
   );
 }
 
 test.serial(
-  'a new worker takes over the capacity held by a failed job whose own worker is busy',
+  'a new worker can use the activeMax slot of a parked failure whose own worker is busy',
   (t) =>
     withoutReserve(2, async (queue) => {
       const { handler, seen } = failingFirst(1);
@@ -324,17 +336,19 @@ test.serial(
     }),
 );
 
-test.serial('a handler that goes on after finish does not hide the failure of its worker', (t) =>
-  withoutReserve(1, async (queue) => {
-    const { handler, seen } = failingFirst(1);
-    const linger = (job) => job.finish(() => {}).then(() => sleep(600_000));
-    const run = (job) => (job.data === 1 ? linger(job) : handler(job));
+test.serial(
+  "a handler that keeps running after finish() does not let its worker's parked failure block the queue",
+  (t) =>
+    withoutReserve(1, async (queue) => {
+      const { handler, seen } = failingFirst(1);
+      const linger = (job) => job.finish(() => {}).then(() => sleep(600_000));
+      const run = (job) => (job.data === 1 ? linger(job) : handler(job));
 
-    queue.work(run).on('error', () => {});
-    await sleep(400);
-    queue.work(run).on('error', () => {});
-    await sleep(40_000);
+      queue.work(run).on('error', () => {});
+      await sleep(400);
+      queue.work(run).on('error', () => {});
+      await sleep(40_000);
 
-    t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, 1]);
-  }),
+      t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, 1]);
+    }),
 );

@@ -1,4 +1,4 @@
-/** Results, progress, `PermanentError`, `snooze` and the events of a worker, under virtual time. */
+/** Tests results, progress, `PermanentError`, `snooze` and worker events, in virtual time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, PermanentError, queuePrometheus } from '../../../src/features/queue/index.js';
 import { soak, test } from '../../support/soak.js';
@@ -15,7 +15,7 @@ import {
 
 const keepMs = 60_000;
 
-test('a kept job has its result and its id until keepMs is over', (t) =>
+test('a completed job keeps its result and its id until keepMs has passed', (t) =>
   virtually(async ({ queue, store }) => {
     const { id } = await queue.add(2, { keepMs: 3_000 });
     const result = queue.result(id);
@@ -31,7 +31,7 @@ test('a kept job has its result and its id until keepMs is over', (t) =>
     t.is(await store.count({ prefix: 'balsa-queue/v1/q/', lt: 'balsa-queue/v1/q/meta/' }), 0);
   }));
 
-soak('result waits without a call of the store, also if the job is kept for a moment', (t) =>
+soak('result() waits without polling the store, and gets the result even with keepMs: 1', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = noting(store, { callTimeoutMs: 500 });
     const { id } = await queue.add(0, { keepMs: 1 });
@@ -46,61 +46,65 @@ soak('result waits without a call of the store, also if the job is kept for a mo
   }),
 );
 
-soak('result reports each way in which a job can finish without a result', (t) =>
-  virtually(async ({ store }) => {
-    const queue = openQueue(store, 'q', { failedMax: 0 });
-    const options = { keepMs, backoffMs: 10 };
-    const [threw, large, odd, cancelled] = await queue.addMany(
-      ['threw', 'large', 'odd', 'x'],
-      options,
-    );
-    const [unkept, unkeptFails] = await queue.addMany(['unkept', 'threw'], { backoffMs: 10 });
-    const ids = [threw, unkeptFails, large, odd, cancelled, unkept, 'never added'];
-    const errors = Promise.all(ids.map((id) => queue.result(id).catch((error) => error)));
-    const timedOut = codeOf(queue.result(threw, { timeoutMs: 50 }));
-    await sleep(100);
-    await queue.cancel(cancelled);
-    const [runs, reported] = [[], []];
-    const worker = queue.work(({ data }) => {
-      runs.push(data);
-      if (data === 'threw') throw Object.assign(new TypeError('no server'), { code: 'EDOWN' });
-      return { large: 'x'.repeat(2 ** 20), odd: () => {} }[data];
-    });
-    worker.on('error', ({ code }) => reported.push(code));
+soak(
+  'result() rejects with a specific error for each way in which a job can end without a result',
+  (t) =>
+    virtually(async ({ store }) => {
+      const queue = openQueue(store, 'q', { failedMax: 0 });
+      const options = { keepMs, backoffMs: 10 };
+      const [threw, large, odd, cancelled] = await queue.addMany(
+        ['threw', 'large', 'odd', 'x'],
+        options,
+      );
+      const [unkept, unkeptFails] = await queue.addMany(['unkept', 'threw'], { backoffMs: 10 });
+      const ids = [threw, unkeptFails, large, odd, cancelled, unkept, 'never added'];
+      const errors = Promise.all(ids.map((id) => queue.result(id).catch((error) => error)));
+      const timedOut = codeOf(queue.result(threw, { timeoutMs: 50 }));
+      await sleep(100);
+      await queue.cancel(cancelled);
+      const [runs, reported] = [[], []];
+      const worker = queue.work(({ data }) => {
+        runs.push(data);
+        if (data === 'threw') throw Object.assign(new TypeError('no server'), { code: 'EDOWN' });
+        return { large: 'x'.repeat(2 ** 20), odd: () => {} }[data];
+      });
+      worker.on('error', ({ code }) => reported.push(code));
 
-    const refusals = ['RAFT_VALUE_TOO_LARGE', 'RAFT_VALUE_NOT_CLONEABLE'];
-    t.deepEqual(
-      (await errors).map(({ code }) => code),
-      ['EDOWN', 'EDOWN', ...refusals, ...Array(3).fill('RAFT_NO_JOB')],
-    );
-    t.like((await errors)[0], { name: 'TypeError', message: 'no server' });
-    t.is(await timedOut, 'RAFT_TIMEOUT');
-    t.deepEqual([reported, runs.filter((data) => data === 'large').length], [refusals, 1]);
-    t.like(await queue.job(large), { state: 'completed', error: { code: refusals[0] } });
-  }),
+      const refusals = ['RAFT_VALUE_TOO_LARGE', 'RAFT_VALUE_NOT_CLONEABLE'];
+      t.deepEqual(
+        (await errors).map(({ code }) => code),
+        ['EDOWN', 'EDOWN', ...refusals, ...Array(3).fill('RAFT_NO_JOB')],
+      );
+      t.like((await errors)[0], { name: 'TypeError', message: 'no server' });
+      t.is(await timedOut, 'RAFT_TIMEOUT');
+      t.deepEqual([reported, runs.filter((data) => data === 'large').length], [refusals, 1]);
+      t.like(await queue.job(large), { state: 'completed', error: { code: refusals[0] } });
+    }),
 );
 
-soak('after finish, the result is what the handler returns, or else what the code has', (t) =>
-  virtually(async ({ sim, on, queue }) => {
-    const ways = {
-      returns: () => sleep(500, 'of the handler'),
-      large: () => 'x'.repeat(2 ** 20),
-      throws: () => Promise.reject(new Error('afterwards')),
-      dies: () => sleep(2_000).then(() => sim.crash('a')),
-    };
-    const ids = await queue.addMany(Object.keys(ways), { keepMs });
-    const results = Promise.all(ids.map((id) => queue.result(id).catch(({ code }) => code)));
-    let runs = 0;
-    const handler = (job) => job.finish(() => `of the code ${runs++}`).then(ways[job.data]);
-    await on('a', (own) => void own.work(handler).on('error', () => {}));
+soak(
+  "after finish(), the result is the handler's return value, or the callback's if the handler throws or crashes",
+  (t) =>
+    virtually(async ({ sim, on, queue }) => {
+      const ways = {
+        returns: () => sleep(500, 'of the handler'),
+        large: () => 'x'.repeat(2 ** 20),
+        throws: () => Promise.reject(new Error('afterwards')),
+        dies: () => sleep(2_000).then(() => sim.crash('a')),
+      };
+      const ids = await queue.addMany(Object.keys(ways), { keepMs });
+      const results = Promise.all(ids.map((id) => queue.result(id).catch(({ code }) => code)));
+      let runs = 0;
+      const handler = (job) => job.finish(() => `of the code ${runs++}`).then(ways[job.data]);
+      await on('a', (own) => void own.work(handler).on('error', () => {}));
 
-    t.deepEqual(await results, [
-      'of the handler',
-      'RAFT_VALUE_TOO_LARGE',
-      'of the code 2',
-      'of the code 3',
-    ]);
-  }),
+      t.deepEqual(await results, [
+        'of the handler',
+        'RAFT_VALUE_TOO_LARGE',
+        'of the code 2',
+        'of the code 3',
+      ]);
+    }),
 );
 
 test('progress is visible immediately, and a tight loop makes few commits', (t) =>
@@ -127,7 +131,7 @@ test('progress is visible immediately, and a tight loop makes few commits', (t) 
     t.true(spy.calls.length <= 12, `${spy.calls.length}`);
   }));
 
-soak('a worker that has lost its job cannot write its progress', (t) =>
+soak('progress() fails with RAFT_LEASE_ENDED in a worker that has lost its job', (t) =>
   virtually(async ({ sim, on, queue, store }) => {
     const { id } = await queue.add(0, { keepMs });
     const [started, refused] = [gate(), gate()];
@@ -151,7 +155,7 @@ soak('a worker that has lost its job cannot write its progress', (t) =>
   }),
 );
 
-test('a snooze uses no attempt, a PermanentError all, and events follow their commit', (t) =>
+test('snooze() uses no attempt, PermanentError skips the remaining ones, and events fire after their commit', (t) =>
   virtually(async ({ queue, store }) => {
     class NoUser extends PermanentError {}
     await queue.add('snoozes', { priority: 5, attemptsMax: 1 });
@@ -201,7 +205,7 @@ soak('an event is emitted once, even if the response to its commit is lost', (t)
   }),
 );
 
-soak('finish and snooze exclude each other, and a snooze needs a time', (t) =>
+soak('finish() and snooze() exclude each other, and snooze() rejects a negative time', (t) =>
   virtually(async ({ queue }) => {
     await queue.addMany([0, 1]);
     const said = [];
@@ -223,7 +227,7 @@ soak('finish and snooze exclude each other, and a snooze needs a time', (t) =>
   }),
 );
 
-soak('a value of finish that is too large for its transaction does not repeat the job', (t) =>
+soak("a finish() result that doesn't fit in its transaction does not make the job run again", (t) =>
   virtually(async ({ sim, on, queue }) => {
     const large = 'x'.repeat(400_000);
     const ids = await queue.addMany(['returns', 'dies'], { keepMs, attemptsMax: 1 });
@@ -239,38 +243,42 @@ soak('a value of finish that is too large for its transaction does not repeat th
   }),
 );
 
-soak('a result comes although the handler goes on after finish for longer than keepMs', (t) =>
-  virtually(async ({ queue, store }) => {
-    const { id } = await queue.add(0, { keepMs: 200 });
-    const result = queue.result(id);
-    queue.work((job) => job.finish(() => {}).then(() => sleep(1_500, 'late')));
+soak(
+  "result() gets the handler's value even if the handler runs for longer than keepMs after finish()",
+  (t) =>
+    virtually(async ({ queue, store }) => {
+      const { id } = await queue.add(0, { keepMs: 200 });
+      const result = queue.result(id);
+      queue.work((job) => job.finish(() => {}).then(() => sleep(1_500, 'late')));
 
-    t.is(await result, 'late');
-    await sleep(1_000);
-    t.deepEqual(await otherKeysOf(store), []);
-  }),
+      t.is(await result, 'late');
+      await sleep(1_000);
+      t.deepEqual(await otherKeysOf(store), []);
+    }),
 );
 
-soak('the response to finish() is lost after a pause, and then a read fails', (t) =>
-  virtually(async ({ sim, queue }) => {
-    const { id } = await queue.add(0, { keepMs });
-    const completed = gate();
-    await sim.run('a', async (store) => {
-      const get = store.get.bind(store);
-      const handler = async (job) => {
-        await queue.pause();
-        await sleep(200);
-        sim.loseReply('a');
-        store.get = () => {
-          store.get = get;
-          return Promise.reject(new Error('no answer'));
+soak(
+  'a job completes with its result if the response to finish() is lost during a pause and the next read fails',
+  (t) =>
+    virtually(async ({ sim, queue }) => {
+      const { id } = await queue.add(0, { keepMs });
+      const completed = gate();
+      await sim.run('a', async (store) => {
+        const get = store.get.bind(store);
+        const handler = async (job) => {
+          await queue.pause();
+          await sleep(200);
+          sim.loseReply('a');
+          store.get = () => {
+            store.get = get;
+            return Promise.reject(new Error('no answer'));
+          };
+          await job.finish(() => 'of the code');
         };
-        await job.finish(() => 'of the code');
-      };
-      const worker = openQueue(store, 'q').work(handler);
-      worker.on('error', () => {}).on('completed', (_, result) => completed.open(result));
-    });
+        const worker = openQueue(store, 'q').work(handler);
+        worker.on('error', () => {}).on('completed', (_, result) => completed.open(result));
+      });
 
-    t.deepEqual([await queue.result(id), await completed], ['of the code', 'of the code']);
-  }),
+      t.deepEqual([await queue.result(id), await completed], ['of the code', 'of the code']);
+    }),
 );

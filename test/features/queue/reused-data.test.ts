@@ -1,4 +1,7 @@
-/** A program may reuse the objects that it gives to a queue. Time is virtual. */
+/**
+ * Tests when the queue copies job data and results, for applications that modify those objects
+ * later. The tests run in virtual time.
+ */
 import test from 'ava';
 import { virtually } from './helpers.js';
 

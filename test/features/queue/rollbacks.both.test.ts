@@ -1,4 +1,7 @@
-/** A queue call in a transaction writes its keys, including the hints, only if that commits. */
+/**
+ * Tests that a queue call in a transaction writes keys only if the transaction commits. That
+ * includes the hint keys, which tell workers about high-priority and late jobs in groups.
+ */
 
 import { readHints } from '../../../src/features/queue/groups/hints.js';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -43,7 +46,7 @@ const calls = {
   cancel: (queue, tx) => queue.cancel('delayed', { tx }),
 };
 
-onEachStore('a transaction that throws changes no key of a queue', async (t, store) => {
+onEachStore('a transaction that throws changes no queue keys', async (t, store) => {
   const queue = await queueWithJobs(store);
   const before = await revisionsOf(store);
 
@@ -58,33 +61,39 @@ onEachStore('a transaction that throws changes no key of a queue', async (t, sto
   }
 });
 
-soakOnEachStore('a run that loses a conflict leaves no key of a queue', async (t, store) => {
-  await store.transaction(async (tx) => {
-    if (await tx.get('sold out')) return;
-    await calls.add(openQueue(store, 'q'), tx);
-    await elsewhere(() => store.increment('sold out'));
-  });
+soakOnEachStore(
+  'a transaction attempt that is retried after a conflict leaves no queue keys',
+  async (t, store) => {
+    await store.transaction(async (tx) => {
+      if (await tx.get('sold out')) return;
+      await calls.add(openQueue(store, 'q'), tx);
+      await elsewhere(() => store.increment('sold out'));
+    });
 
-  t.deepEqual(await revisionsOf(store), {});
-});
+    t.deepEqual(await revisionsOf(store), {});
+  },
+);
 
-onEachStore('a transaction commits its hints and the fence with its jobs', async (t, store) => {
-  const [queue, jobStore] = [await queueWithJobs(store), jobStoreOf(store)];
+onEachStore(
+  'a transaction commits the hint keys and the fence key together with its jobs',
+  async (t, store) => {
+    const [queue, jobStore] = [await queueWithJobs(store), jobStoreOf(store)];
 
-  await store.transaction((tx) =>
-    Promise.all([
-      calls['add with an id'](queue, tx),
-      calls['retry of a failed job'](queue, tx),
-      queue.add(0, { ...urgent, priority: 1, tx }),
-    ]),
-  );
+    await store.transaction((tx) =>
+      Promise.all([
+        calls['add with an id'](queue, tx),
+        calls['retry of a failed job'](queue, tx),
+        queue.add(0, { ...urgent, priority: 1, tx }),
+      ]),
+    );
 
-  t.deepEqual(await readHints(jobStore), { priority: 5, hasLateJobs: true });
-  t.is((await jobStore.read(fencePath)).revision, (await jobStore.find('a')).revision);
-});
+    t.deepEqual(await readHints(jobStore), { priority: 5, hasLateJobs: true });
+    t.is((await jobStore.read(fencePath)).revision, (await jobStore.find('a')).revision);
+  },
+);
 
 soakOnEachStore(
-  'a transaction does not lower a hint that was raised meanwhile',
+  'a transaction does not lower a priority hint that was raised concurrently',
   async (t, store) => {
     const queue = openQueue(store, 'q');
     let runs = 0;
@@ -98,18 +107,21 @@ soakOnEachStore(
   },
 );
 
-soakOnEachStore('hints do not count against the limits of a transaction', async (t, store) => {
-  const { operationsMax } = store.info();
-  // The job takes three writes: its record, a counter and a notice.
-  const others = {
-    writes: (tx) => upTo(operationsMax - 3).map((at) => tx.delete(`${at}`)),
-    reads: (tx) => tx.getMany(upTo(operationsMax).map(String)),
-  };
+soakOnEachStore(
+  "hint keys do not count toward a transaction's limits on reads and writes",
+  async (t, store) => {
+    const { operationsMax } = store.info();
+    // The job takes three writes: its record, a counter and a notice.
+    const others = {
+      writes: (tx) => upTo(operationsMax - 3).map((at) => tx.delete(`${at}`)),
+      reads: (tx) => tx.getMany(upTo(operationsMax).map(String)),
+    };
 
-  for (const [name, use] of Object.entries(others)) {
-    const queue = openQueue(store, name);
-    await store.transaction((tx) => calls.add(queue, tx).then(() => use(tx)));
+    for (const [name, use] of Object.entries(others)) {
+      const queue = openQueue(store, name);
+      await store.transaction((tx) => calls.add(queue, tx).then(() => use(tx)));
 
-    t.like(await queue.counts(), { waiting: 1 }, name);
-  }
-});
+      t.like(await queue.counts(), { waiting: 1 }, name);
+    }
+  },
+);

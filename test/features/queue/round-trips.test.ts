@@ -1,11 +1,14 @@
-/** Which calls of the store a job costs. Under virtual time. */
+/**
+ * Tests how many store calls it takes to add, claim and complete jobs, in virtual time. Idle
+ * workers take turns to claim new jobs, so that they don't all compete for each one.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { noting, virtually } from './helpers.js';
 
 const prefix = 'balsa-queue/v1/q/';
 
-/** An idle worker. The first nine jobs come in the turns of others, which do nothing. */
+/** Starts an idle worker whose turn comes after those of nine other workers that do nothing. */
 async function lastInTurn(store) {
   const others = Array.from({ length: 9 }, (_, at) => `${prefix}meta/worker/~other-${at}`);
   await store.setMany(others.map((key) => [key, { pid: 1, startedAt: 0 }]));
@@ -16,7 +19,7 @@ async function lastInTurn(store) {
   return spy;
 }
 
-test('from add to the handler, a job takes one read and two commits', (t) =>
+test('a job takes one read and two commits from add() to the start of its handler', (t) =>
   virtually(async ({ store }) => {
     const spy = noting(store);
     spy.queue.work(() => spy.calls.push('run'));
@@ -29,7 +32,7 @@ test('from add to the handler, a job takes one read and two commits', (t) =>
     t.deepEqual(spy.calls, ['entries', 'atomic', 'atomic', 'run', 'atomic']);
   }));
 
-test('a job with keepMs takes no more reads or commits under an ample activeMax', (t) =>
+test('keepMs and a generous activeMax add no reads or commits', (t) =>
   virtually(async ({ store, queue }) => {
     await queue.setLimits({ activeMax: 8 });
     const spy = noting(store);
@@ -43,7 +46,7 @@ test('a job with keepMs takes no more reads or commits under an ample activeMax'
     t.deepEqual(spy.calls, ['entries', 'atomic', 'atomic', 'run', 'atomic']);
   }));
 
-test('a busy worker makes one commit for all its slots, and reads nothing', (t) =>
+test('a busy worker uses one commit for all of its slots, and no reads', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = noting(store);
     spy.queue.work(() => {}, { concurrency: 16 });
@@ -60,7 +63,8 @@ test("a polling worker does not claim a newly added job when it is another worke
   virtually(async ({ store, queue }) => {
     const spy = await lastInTurn(store);
     let { id } = await queue.add('first');
-    // Each job is gone before the look that it has caused. The second comes during the first look.
+    // Each job is removed before the poll that it triggered. The second is added during the first
+    // poll.
     spy.beforeKeys = async () => {
       await queue.remove(id);
       if (spy.calls.length > 1) return;
@@ -114,7 +118,7 @@ test('claiming jobs does not read the per-group queue of each of their groups @s
     t.true(spy.calls.filter((name) => name === 'keys').length < 32);
   }));
 
-test('after an urgent job of a group, a claim of plain jobs takes one read @slow', (t) =>
+test('after a high-priority job in a group, claiming ungrouped jobs takes one read and one commit @slow', (t) =>
   virtually(async ({ store, queue }) => {
     await queue.add('urgent', { group: 'g', priority: 1 });
     await queue.addMany([1, 2, 3, 4, 5, 6]);

@@ -1,11 +1,14 @@
-/** What acts on all workers: pause, cancel and limits. Under virtual time. */
+/**
+ * Tests the operations that affect all workers of a queue: pause, cancel and limits. The tests run
+ * in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak, test } from '../../support/soak.js';
 import { codeOf, drainedSoon, gate, none, otherKeysOf, untilAbort, virtually } from './helpers.js';
 
 const never = () => Promise.reject(new Error('thrown'));
 
-test('a pause holds for each worker, outlasts clear, and leaves the limits', (t) =>
+test('a pause applies to every worker, survives clear(), and leaves the limits unchanged', (t) =>
   virtually(async ({ on, queue }) => {
     const runs = [];
     const work = (own) => void own.work(({ data }) => void runs.push(data)).on('error', () => {});
@@ -37,7 +40,7 @@ soak('a worker that has not been notified of a pause claims no job', (t) =>
   }),
 );
 
-test('cancel aborts a running job, rejects its finish(), and does not affect its neighbour', (t) =>
+test("cancel() aborts a running job and rejects its finish(), without affecting the worker's other job", (t) =>
   virtually(async ({ on, queue, store }) => {
     const [id, neighbour] = await queue.addMany(['cancelled', 'neighbour'], { keepMs: 100 });
     const [said, events] = [gate(), []];
@@ -59,7 +62,7 @@ test('cancel aborts a running job, rejects its finish(), and does not affect its
     t.deepEqual([events, await queue.counts(), await otherKeysOf(store)], [[], none, []]);
   }));
 
-soak('a job that is cancelled within its finish, or as it throws, does not come back', (t) =>
+soak('a job that is canceled during its finish(), or just before it throws, is not retried', (t) =>
   virtually(async ({ on, queue, store }) => {
     await queue.addMany(['finishes', 'throws'], { backoffMs: 0 });
     const said = [];
@@ -77,7 +80,7 @@ soak('a job that is cancelled within its finish, or as it throws, does not come 
   }),
 );
 
-soak('retry, remove and cancel commit with their transaction, or not at all', (t) =>
+soak('retry(), remove() and cancel() with tx take effect only if the transaction commits', (t) =>
   virtually(async ({ queue, store }) => {
     const { id: running } = await queue.add('running', { priority: 1 });
     const [retried, removed] = await queue.addMany([1, 2], { delayMs: 1e6 });
@@ -111,7 +114,7 @@ soak('retry, remove and cancel commit with their transaction, or not at all', (t
   }),
 );
 
-test('the limits hold for all workers together, and a job that waits has all its time', (t) =>
+test('limits apply across all workers, and time spent waiting for them does not count toward timeoutMs', (t) =>
   virtually(async ({ on, queue }) => {
     await queue.setLimits({ activeMax: 2, startsMax: 3, windowMs: 500 });
     await queue.addMany(Array(9).fill(0), { timeoutMs: 100, attemptsMax: 1 });
@@ -152,7 +155,7 @@ soak('the capacity that a closing or dead worker frees under activeMax is reused
   }),
 );
 
-soak('a slow claim does not let the next window have more starts', (t) =>
+soak('a slow claim does not let more than startsMax jobs start in one window', (t) =>
   virtually(async ({ store, queue }) => {
     await queue.setLimits({ startsMax: 2, windowMs: 1_000 });
     await queue.addMany([1, 2, 3, 4]);

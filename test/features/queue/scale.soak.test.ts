@@ -1,4 +1,7 @@
-/** What a job costs among many groups or workers. Under virtual time. */
+/**
+ * Tests the number of reads per job, and fairness, when there are many groups or workers. The tests
+ * run in virtual time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -26,30 +29,34 @@ function addGroups(queue, count: number, options = {}) {
   return Promise.all(upTo(count).map((at) => queue.add(at, { group: `${at}`, ...options })));
 }
 
-test.serial('workers that wait for activeMax do not list each other for each job', (t) =>
-  counting(async ({ queue, readsOf }) => {
-    await queue.setLimits({ activeMax: 2 });
-    for (const _ of upTo(6)) queue.work(() => sleep(50));
-    await sleep(1_000);
-    const before = readsOf('meta/worker/');
+test.serial(
+  'workers that are waiting because of activeMax do not reread the worker list for each job',
+  (t) =>
+    counting(async ({ queue, readsOf }) => {
+      await queue.setLimits({ activeMax: 2 });
+      for (const _ of upTo(6)) queue.work(() => sleep(50));
+      await sleep(1_000);
+      const before = readsOf('meta/worker/');
 
-    await queue.addMany(upTo(20));
-    await drainedSoon(queue);
+      await queue.addMany(upTo(20));
+      await drainedSoon(queue);
 
-    t.is(readsOf('meta/worker/') - before, 0);
-  }),
+      t.is(readsOf('meta/worker/') - before, 0);
+    }),
 );
 
-test.serial('at a negative priority, not every worker reads the queue of every free group', (t) =>
-  counting(async ({ queue, readsOf }) => {
-    for (const _ of upTo(16)) queue.work(() => {}, { concurrency: 2 });
-    await sleep(1_000);
+test.serial(
+  "with a negative priority, 16 workers don't each read the jobs of every idle group",
+  (t) =>
+    counting(async ({ queue, readsOf }) => {
+      for (const _ of upTo(16)) queue.work(() => {}, { concurrency: 2 });
+      await sleep(1_000);
 
-    await addGroups(queue, 300, { priority: -1 });
-    await drainedSoon(queue);
+      await addGroups(queue, 300, { priority: -1 });
+      await drainedSoon(queue);
 
-    t.true(readsOf('blocked/') < 5 * 300, `${readsOf('blocked/')}`);
-  }),
+      t.true(readsOf('blocked/') < 5 * 300, `${readsOf('blocked/')}`);
+    }),
 );
 
 test.serial('a full store does not read hundreds of per-group queues for each finished job', (t) =>
@@ -68,25 +75,27 @@ test.serial('a full store does not read hundreds of per-group queues for each fi
   }),
 );
 
-test.serial('a group alternates with due jobs that are older than the last plain job', (t) =>
-  counting(async ({ queue }) => {
-    let order = '';
-    await queue.addMany(Array(40).fill('g'), { group: 'g' });
-    await queue.addMany(Array(20).fill('d'), { delayMs: 2_000 });
-    await queue.addMany(Array(3).fill('p'));
+test.serial(
+  "a group's jobs alternate with delayed jobs that were added before the last ungrouped job",
+  (t) =>
+    counting(async ({ queue }) => {
+      let order = '';
+      await queue.addMany(Array(40).fill('g'), { group: 'g' });
+      await queue.addMany(Array(20).fill('d'), { delayMs: 2_000 });
+      await queue.addMany(Array(3).fill('p'));
 
-    queue.work(({ data }) => {
-      order += data;
-      return sleep(100);
-    });
-    await drainedSoon(queue);
+      queue.work(({ data }) => {
+        order += data;
+        return sleep(100);
+      });
+      await drainedSoon(queue);
 
-    t.regex(order, /pg+d/);
-    t.notRegex(order, /d{5}/);
-  }),
+      t.regex(order, /pg+d/);
+      t.notRegex(order, /d{5}/);
+    }),
 );
 
-test.serial('workers that start together leave a backlog of groups to one of them', (t) =>
+test.serial('when workers start together, only one of them processes the backlog of groups', (t) =>
   counting(async ({ queue, readsOf }) => {
     await queue.pause();
     await addGroups(queue, 400);
@@ -98,14 +107,16 @@ test.serial('workers that start together leave a backlog of groups to one of the
   }),
 );
 
-test.serial('a worker takes a backlog of groups over if the one that leads does nothing', (t) =>
-  counting(async ({ store, queue }) => {
-    await store.set('balsa-queue/v1/q/meta/worker/!', { pid: 1, startedAt: 0, version: 3 });
-    await addGroups(queue, 300);
+test.serial(
+  'a worker takes over the backlog of groups if the responsible worker makes no progress',
+  (t) =>
+    counting(async ({ store, queue }) => {
+      await store.set('balsa-queue/v1/q/meta/worker/!', { pid: 1, startedAt: 0, version: 3 });
+      await addGroups(queue, 300);
 
-    queue.work(() => {}, { concurrency: 100 });
-    await sleep(1_000);
+      queue.work(() => {}, { concurrency: 100 });
+      await sleep(1_000);
 
-    t.like(await queue.metrics(), { completedTotal: 300 });
-  }),
+      t.like(await queue.metrics(), { completedTotal: 300 });
+    }),
 );

@@ -1,4 +1,7 @@
-/** Schedules and idle workers, under virtual time. The wall clock begins in January 2027. */
+/**
+ * Tests schedules, delayed jobs, clock skew and idle workers in virtual time. The wall clock starts
+ * in January 2027.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { soak, test } from '../../support/soak.js';
@@ -6,10 +9,10 @@ import { drainedSoon, none, virtually } from './helpers.js';
 
 const iso = (ms: number) => new Date(ms).toISOString().slice(5, 16);
 
-/** Just after a multiple of ten seconds. */
+/** Sleeps until just after a multiple of ten seconds. */
 const aligned = () => sleep(10_100 - (Date.now() % 10_000));
 
-test('after downtime one job stands for all missed times, also if a restart declares them', (t) =>
+test('after downtime, one job covers all missed times, even if the schedule is declared again', (t) =>
   virtually(async ({ queue }) => {
     await aligned();
     const startMs = Date.now() - 100;
@@ -29,7 +32,7 @@ test('after downtime one job stands for all missed times, also if a restart decl
     );
   }));
 
-test('a worker that is held up adds the job of each due time', (t) =>
+test('a worker that is suspended for a while adds a job for every due time that it missed', (t) =>
   virtually(async ({ sim, on, queue }) => {
     const seconds = [];
     const handler = (job) => seconds.push(job.addedAt / 1_000);
@@ -46,7 +49,7 @@ test('a worker that is held up adds the job of each due time', (t) =>
     );
   }));
 
-test('a new pattern replaces the old one, and unschedule removes it', (t) =>
+test('schedule() with a new cron pattern replaces the old one, and unschedule() removes it', (t) =>
   virtually(async ({ queue }) => {
     await aligned();
     const seconds = [];
@@ -62,7 +65,7 @@ test('a new pattern replaces the old one, and unschedule removes it', (t) =>
     t.deepEqual([seconds, await queue.schedules()], [[2, 4, 5, 0], []]);
   }));
 
-soak('daylight saving time neither drops nor doubles a job of a fixed time', async (t) => {
+soak('daylight saving time changes neither skip nor duplicate a scheduled job', async (t) => {
   const cases = [
     ['2027-03-27T00:00Z', '30 2 * * *', ['03-27T01:30', '03-28T01:00', '03-29T00:30']],
     ['2027-10-30T00:00Z', '30 2 * * *', ['10-30T00:30', '10-31T00:30', '11-01T01:30']],
@@ -88,7 +91,7 @@ soak('daylight saving time neither drops nor doubles a job of a fixed time', asy
   }
 });
 
-test('idle workers make no call, and more of them make no more commits', (t) =>
+test('idle workers make no store calls, and additional workers cause no extra commits', (t) =>
   virtually(async ({ store }) => {
     const calls = [];
     const counting = new Proxy(store, {
@@ -114,7 +117,7 @@ test('idle workers make no call, and more of them make no more commits', (t) =>
     await Promise.all(workers.map((worker) => worker.close()));
   }));
 
-test('the order of jobs depends on no clock, and a due job keeps its place', (t) =>
+test("job order does not depend on the producers' clocks, and a delayed job keeps its position when it is due", (t) =>
   virtually(async ({ sim, on, queue }) => {
     await on('slow', () => {});
     sim.skewClock('slow', -300_000);
@@ -132,7 +135,7 @@ test('the order of jobs depends on no clock, and a due job keeps its place', (t)
     t.deepEqual(started, ['urgent', 'delayed', 1, 2, 3]);
   }));
 
-test('the oldest due job may have any priority, or still be delayed', (t) =>
+test('oldestDueMs covers jobs of any priority, and due jobs that are still listed as delayed', (t) =>
   virtually(async ({ queue }) => {
     const age = async () => Math.round((await queue.metrics()).oldestDueMs / 1_000);
     const { id } = await queue.add('delayed', { delayMs: 2_000 });
@@ -146,7 +149,7 @@ test('the oldest due job may have any priority, or still be delayed', (t) =>
     t.is(await age(), 4);
   }));
 
-test('a worker that joins adds the due times that a living one owes', (t) =>
+test('a new worker adds a job for each due time that a suspended worker has missed', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await on('a', (own) => void own.work(() => {}, { leaseTtlMs: 60_000 }));
     await aligned();
@@ -161,7 +164,7 @@ test('a worker that joins adds the due times that a living one owes', (t) =>
     t.deepEqual(jobs.sort(), ['x1', 'x2', 'x3', 'y1', 'y2', 'y3']);
   }));
 
-test('a declaration sets back a schedule that a wrong clock has moved on', (t) =>
+test('declaring a schedule again resets a next time that a wrong clock has pushed into the future', (t) =>
   virtually(async ({ sim, on, queue }) => {
     const aheadMs = async () => (await queue.schedules())[0].nextAt - Date.now();
     await queue.schedule('tick', '* * * * *');

@@ -1,10 +1,13 @@
-/** The promises of the queue, under all faults and crashes of its processes. */
+/**
+ * Tests the queue's guarantees by running the programs in `programs.ts` under all simulated faults,
+ * including process crashes.
+ */
 import { simulateEach } from '../../lab/test/many-seeds.js';
 import { seedsOf } from '../../support/seeds.js';
 import { sized } from '../../support/soak.js';
 import { faults, programs } from './programs.js';
 
-/** ava gives up if no test ends for some minutes. */
+/** Split the seeds into several tests, because AVA times out if no test finishes for a while. */
 const seedsPerTest = 25;
 
 for (const [title, program] of Object.entries(programs)) {

@@ -1,4 +1,4 @@
-/** The keys of a queue are stored data: later releases, backups and migrations keep their meaning. */
+/** Tests that a queue's stored keys keep their meaning across releases, backups and migrations. */
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { listQueues, openQueue } from '../../../src/features/queue/index.js';
@@ -18,7 +18,7 @@ const small = { size: 1, threads: 0, ...patient };
 const workerPrefix = 'balsa-queue/v1/mails%2Feu/meta/worker/';
 const hourMs = 3_600_000;
 
-/** Checks what `writeJobs` has written, without a worker. `added`: the data of later jobs. */
+/** Checks the jobs from `writeJobs`, without a worker. `added` holds the data of later jobs. */
 async function checkJobs(t, store, added: string[]): Promise<void> {
   const queue = openQueue(store, name);
   const jobsOf = async (state) => (await queue.jobs(state)).jobs;
@@ -56,7 +56,7 @@ async function checkQueue(t, store, setWallClock, added: string[] = []): Promise
 
   const [started, ticks] = [[], []];
   const worker = queue.work(({ data, attempt, addedAt, schedule }) => {
-    // Nothing says whether the worker adds this one before it starts the last of the others.
+    // The worker may add this job before or after it starts the last of the others.
     if (schedule && addedAt > startMs + dayMs) ticks.push([data, addedAt]);
     else started.push(attempt === 1 ? data : `${data}, attempt ${attempt}`);
   });
@@ -85,7 +85,9 @@ async function withJobs(t, options) {
 for (const codec of stored.codecs) {
   const register = codec === 'balsa' ? test.serial : soak;
 
-  /** A store with the keys of a fixture, without those that have ended with a lease. */
+  /**
+   * Opens a store with the keys of a fixture, except those that would have expired with a lease.
+   */
   async function opened(t, version: number, prefix: RegExp) {
     const store = await openStore({ ...small, codec });
     t.teardown(() => store.close());
@@ -97,14 +99,14 @@ for (const codec of stored.codecs) {
   }
 
   for (const version of [1, 2, 3]) {
-    soak(`the keys of version ${version} open and run (${codec})`, async (t) => {
+    soak(`jobs stored in layout version ${version} can be read and run (${codec})`, async (t) => {
       await checkQueue(t, await opened(t, version, /mails/), stored.wallClockOf(t));
     });
   }
 
   for (const version of [2, 3]) {
     soak(
-      `the results, groups and rules of version ${version} open and hold (${codec})`,
+      `results, groups, limits and pauses stored in layout version ${version} still work (${codec})`,
       async (t) => {
         const queue = openQueue(await opened(t, version, /exports/), 'exports');
         stored.wallClockOf(t)(startMs + 3 * dayMs);
@@ -134,20 +136,23 @@ for (const codec of stored.codecs) {
   }
 
   // If this fails after a release, keep the fixture, and follow docs/internals/formats.md.
-  register(`the queue writes the keys and records of version 3 (${codec})`, async (t) => {
-    const { store } = await withJobs(t, { codec });
-    const worker = await stored.writeExports(store);
-    t.teardown(() => worker.close({ signal: AbortSignal.abort() }));
-    const linesOf = (keys: stored.Keys): string[] =>
-      Object.entries(keys).map(([key, value]) => {
-        const record = codec === 'balsa' ? stored.decoded(store, codec, value) : value;
-        return `${key} ${inspect(record, { sorted: true, depth: 9, breakLength: Infinity })}`
-          .replaceAll(/\b[\da-f]{12}(?![\da-z])/g, 'TOKEN')
-          .replace(/pid: \d+/, 'pid');
-      });
+  register(
+    `the queue writes exactly the keys and records of layout version 3 (${codec})`,
+    async (t) => {
+      const { store } = await withJobs(t, { codec });
+      const worker = await stored.writeExports(store);
+      t.teardown(() => worker.close({ signal: AbortSignal.abort() }));
+      const linesOf = (keys: stored.Keys): string[] =>
+        Object.entries(keys).map(([key, value]) => {
+          const record = codec === 'balsa' ? stored.decoded(store, codec, value) : value;
+          return `${key} ${inspect(record, { sorted: true, depth: 9, breakLength: Infinity })}`
+            .replaceAll(/\b[\da-f]{12}(?![\da-z])/g, 'TOKEN')
+            .replace(/pid: \d+/, 'pid');
+        });
 
-    t.deepEqual(linesOf(await stored.keysOf(store, codec)), linesOf(stored.readFixture(codec)));
-  });
+      t.deepEqual(linesOf(await stored.keysOf(store, codec)), linesOf(stored.readFixture(codec)));
+    },
+  );
 }
 
 soak('a backup keeps the jobs, their order and the schedules', async (t) => {
@@ -160,22 +165,25 @@ soak('a backup keeps the jobs, their order and the schedules', async (t) => {
   await checkQueue(t, restored, setWallClock);
 });
 
-soakWithEtcd('balsa migrate keeps them on the way to etcd and back', async (t) => {
-  const url = urlOf(await etcdOf(t));
-  const [dataDir, back] = [directoryOf(t), join(directoryOf(t), 'back')];
-  const { setCalendar: setWallClock } = await withJobs(t, { dataDir, threads: 1 });
-  const migrate = async (from: string, to: string): Promise<void> => {
-    const { exitCode, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
-    t.is(exitCode, 0, stderr);
-  };
+soakWithEtcd(
+  'balsa migrate keeps the jobs, their order and the schedules, to etcd and back',
+  async (t) => {
+    const url = urlOf(await etcdOf(t));
+    const [dataDir, back] = [directoryOf(t), join(directoryOf(t), 'back')];
+    const { setCalendar: setWallClock } = await withJobs(t, { dataDir, threads: 1 });
+    const migrate = async (from: string, to: string): Promise<void> => {
+      const { exitCode, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
+      t.is(exitCode, 0, stderr);
+    };
 
-  await migrate(dataDir, url);
-  await using onEtcd = await openStore(url, patient);
-  // On etcd, this chooses other counters than those that came with the jobs.
-  await stored.withRandom(0.5, () => openQueue(onEtcd, name).add('on etcd'));
-  await migrate(url, back);
+    await migrate(dataDir, url);
+    await using onEtcd = await openStore(url, patient);
+    // On etcd, this chooses other counters than those that came with the jobs.
+    await stored.withRandom(0.5, () => openQueue(onEtcd, name).add('on etcd'));
+    await migrate(url, back);
 
-  await using returned = await openStore({ dataDir: back, ...patient });
-  await checkQueue(t, returned, setWallClock, ['on etcd']);
-  await checkQueue(t, onEtcd, setWallClock, ['on etcd']);
-});
+    await using returned = await openStore({ dataDir: back, ...patient });
+    await checkQueue(t, returned, setWallClock, ['on etcd']);
+    await checkQueue(t, onEtcd, setWallClock, ['on etcd']);
+  },
+);

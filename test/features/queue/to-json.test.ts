@@ -1,4 +1,4 @@
-/** How the queue stores class instances and Buffers in a job's data, progress and result. */
+/** Tests how the queue stores class instances and Buffers in a job's data, progress and result. */
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { openStore } from '../../../src/index.js';
@@ -39,7 +39,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
     });
   });
 
-  test(`job data with hidden state and no toJSON is rejected (${codec} codec)`, async (t) => {
+  test(`job data with private fields and no toJSON is rejected (${codec} codec)`, async (t) => {
     await using store = await open(codec);
     const queue = openQueue(store, 'q');
     const data = { price: new Money() };
@@ -53,7 +53,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
   });
 }
 
-test('a job keeps its Buffers and other built-in types next to an instance', async (t) => {
+test('job data keeps its Buffers and other built-in types, even if it also contains a class instance', async (t) => {
   await using store = await open('balsa');
   const queue = openQueue(store, 'q');
   const parts = [Buffer.from('hi'), Uint8Array.of(1), new Date(5), new Map([[1n, 2]])];

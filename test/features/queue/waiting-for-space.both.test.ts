@@ -1,6 +1,6 @@
 /**
- * When the store and its reserve are full, jobs wait and none is discarded. The tests run under
- * virtual time, where a sleep is exact and costs nothing.
+ * Tests that jobs wait, and none is discarded, when the store and its reserved space (the reserve)
+ * are full. A "kept" job has `keepMs`, so completing it needs space. The tests run in virtual time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { changeFailedJobs } from '../../../src/features/queue/bulk.js';
@@ -55,7 +55,7 @@ async function prepareOutage(
 }
 
 sized(
-  'a full store keeps its failed and completed jobs, and the worker says why it waits @slow',
+  "a full store keeps its failed and completed jobs, and the worker's error explains why it is waiting @slow",
   (t) =>
     inSmallStore(async (world) => {
       const { queue, work, runs, errors, freeSpace } = world;
@@ -76,7 +76,10 @@ sized(
     }),
 );
 
-/** Starts and closes five workers in turn. None runs for the 1 s after which a throttle starts a job. */
+/**
+ * Starts and closes five workers in sequence. None runs for the 1 s after which a throttled worker
+ * would start a job.
+ */
 async function restartOften(start): Promise<void> {
   for (const _ of upTo(5)) {
     const worker = start();
@@ -95,7 +98,7 @@ const remedies = {
 };
 
 for (const [title, [remedy, failed]] of Object.entries(remedies)) {
-  soak(`a queue that waits for space resumes promptly after ${title}`, (t) =>
+  soak(`a queue that is waiting for space resumes promptly after ${title}`, (t) =>
     inSmallStore(async (world) => {
       const { queue, work, runs } = world;
       const ids = await prepareOutage(world);
@@ -165,41 +168,45 @@ soak('retried jobs run after an outage, even behind a backlog of higher priority
   }),
 );
 
-soak('a waiting worker makes a few small commits per second, and reports one error', (t) =>
-  inSmallStore(async (world) => {
-    const { store, work, errors } = world;
-    await prepareOutage(world);
-    work(fail, { concurrency: 40 });
-    await settle();
-    const atomic = store.atomic.bind(store);
-    let commits = 0;
-    store.atomic = () => ++commits && atomic();
+soak(
+  'a worker that is waiting for space makes only a few commits per second, and reports one error',
+  (t) =>
+    inSmallStore(async (world) => {
+      const { store, work, errors } = world;
+      await prepareOutage(world);
+      work(fail, { concurrency: 40 });
+      await settle();
+      const atomic = store.atomic.bind(store);
+      let commits = 0;
+      store.atomic = () => ++commits && atomic();
 
-    await sleep(10_000);
+      await sleep(10_000);
 
-    // Twice per second, one job is tried in each of its three forms.
-    t.true(commits > 0 && commits <= 10 * 2 * 3, `${commits}`);
-    t.is(errors.length, 1);
-  }),
+      // Twice per second, one job is tried in each of its three forms.
+      t.true(commits > 0 && commits <= 10 * 2 * 3, `${commits}`);
+      t.is(errors.length, 1);
+    }),
 );
 
 for (const moment of ['starts', 'claims']) {
-  soak(`a worker that ${moment} without any reserve resumes promptly`, (t) =>
-    inSmallStore(async ({ store, queue, work, errors, useUpSpace, freeSpace }) => {
-      await queue.add(0, { delayMs: 5_000, group: 'g' });
-      if (moment === 'claims') work(() => {});
-      await useUpSpace();
-      await exhaustReserve(store, 1_024);
-      if (moment === 'starts') work(() => {});
-      await sleep(5_000 + outageMs);
-      t.is((await queue.metrics()).completedTotal, 0);
+  soak(
+    `a worker that ${moment} while the reserve is exhausted resumes promptly once space is freed`,
+    (t) =>
+      inSmallStore(async ({ store, queue, work, errors, useUpSpace, freeSpace }) => {
+        await queue.add(0, { delayMs: 5_000, group: 'g' });
+        if (moment === 'claims') work(() => {});
+        await useUpSpace();
+        await exhaustReserve(store, 1_024);
+        if (moment === 'starts') work(() => {});
+        await sleep(5_000 + outageMs);
+        t.is((await queue.metrics()).completedTotal, 0);
 
-      await freeSpace();
-      await sleep(resumeMs);
+        await freeSpace();
+        await sleep(resumeMs);
 
-      t.is((await queue.metrics()).completedTotal, 1);
-      t.is(errors.length, 1);
-    }),
+        t.is((await queue.metrics()).completedTotal, 1);
+        t.is(errors.length, 1);
+      }),
   );
 }
 
@@ -225,63 +232,69 @@ for (const [way, handler] of Object.entries(completions)) {
     }),
   );
 
-  soak(`restarts lose no job and take little reserve if a kept job's handler ${way}`, (t) =>
-    inSmallStore(async ({ store, queue, work, runs, useUpSpace, freeSpace }) => {
-      await queue.addMany(upTo(400), { ...kept, backoffMs: 0 });
-      await useUpSpace();
+  soak(
+    `worker restarts lose no job and use little reserved space if a kept job's handler ${way}`,
+    (t) =>
+      inSmallStore(async ({ store, queue, work, runs, useUpSpace, freeSpace }) => {
+        await queue.addMany(upTo(400), { ...kept, backoffMs: 0 });
+        await useUpSpace();
 
-      await restartOften(() => work(handler, { concurrency: 50 }));
+        await restartOften(() => work(handler, { concurrency: 50 }));
 
-      // These take 60 of the 64 KiB in the third part of the reserve.
-      for (const at of upTo(60)) {
-        await store.atomic().set(`~${at}`, 'x'.repeat(980)).commit({ reserveBytes: 1_024 });
-      }
-      await freeSpace();
-      const attempts = [];
-      work((job) => attempts.push(job.attempt) && handler(job), { concurrency: 50 });
-      await sleep(3 * resumeMs);
-      t.like(await queue.metrics(), { ...none, completedTotal: 400 });
-      t.is((await queue.jobs('completed', { limit: 1_000 })).jobs.length, 400);
-      // Only the jobs whose completion the first worker could not store lose an attempt.
-      t.is(attempts.filter((attempt) => attempt > 1).length, way === 'returns' ? 50 : 0);
-      if (way === 'returns') t.is(runs.length, 450);
-      else t.is(await store.get('sent'), 400);
-    }),
+        // These take 60 of the 64 KiB in the third part of the reserve.
+        for (const at of upTo(60)) {
+          await store.atomic().set(`~${at}`, 'x'.repeat(980)).commit({ reserveBytes: 1_024 });
+        }
+        await freeSpace();
+        const attempts = [];
+        work((job) => attempts.push(job.attempt) && handler(job), { concurrency: 50 });
+        await sleep(3 * resumeMs);
+        t.like(await queue.metrics(), { ...none, completedTotal: 400 });
+        t.is((await queue.jobs('completed', { limit: 1_000 })).jobs.length, 400);
+        // Only the jobs whose completion the first worker could not store lose an attempt.
+        t.is(attempts.filter((attempt) => attempt > 1).length, way === 'returns' ? 50 : 0);
+        if (way === 'returns') t.is(runs.length, 450);
+        else t.is(await store.get('sent'), 400);
+      }),
   );
 }
 
-soak('close waits for a handler whose finish it rejects', (t) =>
-  inSmallStore(async ({ queue, work, useUpSpace }) => {
-    await queue.add(0, { ...kept, id: 'a' });
-    await useUpSpace();
-    const codes = [];
-    const cleanUp = ({ code }) => sleep(100).then(() => codes.push(code));
-    const worker = work((job) => completions['calls finish'](job).catch(cleanUp));
-    await settle();
+soak(
+  'worker.close() rejects a finish() that is waiting for space, and waits for its handler',
+  (t) =>
+    inSmallStore(async ({ queue, work, useUpSpace }) => {
+      await queue.add(0, { ...kept, id: 'a' });
+      await useUpSpace();
+      const codes = [];
+      const cleanUp = ({ code }) => sleep(100).then(() => codes.push(code));
+      const worker = work((job) => completions['calls finish'](job).catch(cleanUp));
+      await settle();
 
-    await worker.close();
+      await worker.close();
 
-    t.deepEqual(codes, ['RAFT_STOPPED']);
-    t.like(await queue.job('a'), { state: 'waiting', attempts: 0 });
-  }),
+      t.deepEqual(codes, ['RAFT_STOPPED']);
+      t.like(await queue.job('a'), { state: 'waiting', attempts: 0 });
+    }),
 );
 
-soak('restarts in a full store do not leave more and more failed attempts active', (t) =>
-  inSmallStore(async ({ queue, work, useUpSpace }) => {
-    await queue.addMany(upTo(400), { backoffMs: 0 });
-    await useUpSpace();
+soak(
+  'repeated worker restarts in a full store do not increase the number of jobs stuck as active',
+  (t) =>
+    inSmallStore(async ({ queue, work, useUpSpace }) => {
+      await queue.addMany(upTo(400), { backoffMs: 0 });
+      await useUpSpace();
 
-    await restartOften(() => work(fail, { concurrency: 50 }));
+      await restartOften(() => work(fail, { concurrency: 50 }));
 
-    t.like(await queue.counts(), { active: 50 });
-  }),
+      t.like(await queue.counts(), { active: 50 });
+    }),
 );
 
 for (const [title, [jobOptions, queueOptions]] of Object.entries({
   "the job's timeoutMs": [{ timeoutMs: 2_000 }, {}],
   "the queue's callTimeoutMs": [{}, { callTimeoutMs: 2_000 }],
 })) {
-  soak(`${title} does not run out while finish waits for space`, (t) =>
+  soak(`${title} does not expire while finish() waits for space`, (t) =>
     inSmallStore(async ({ store, queue, useUpSpace, freeSpace }) => {
       const { id } = await queue.add(0, { ...kept, ...once, ...jobOptions });
       await useUpSpace();
@@ -313,7 +326,7 @@ soak("the job's timeoutMs applies again after finish has waited for space", (t) 
   }),
 );
 
-soak('a finish that waits for space obeys its timeout, its signal and cancel', (t) =>
+soak('a finish() that is waiting for space respects its timeoutMs, its signal and cancel()', (t) =>
   inSmallStore(async ({ queue, work, useUpSpace }) => {
     const ids = await queue.addMany(upTo(3), { ...kept, ...once });
     await useUpSpace();
@@ -335,7 +348,7 @@ soak('a finish that waits for space obeys its timeout, its signal and cancel', (
 );
 
 soak(
-  'the final errors of snoozed jobs wait for space, and leave the last part of the reserve',
+  'snoozed jobs that then fail wait for space instead of using the last part of the reserve',
   (t) =>
     inSmallStore(async ({ queue, work, runs, useUpSpace, freeSpace }) => {
       await queue.addMany(upTo(50), once);
@@ -356,27 +369,29 @@ soak(
     }),
 );
 
-soak('unwritten failures keep their slots, so they cannot pile up before the store is full', (t) =>
-  virtually(
-    async ({ store, queue }) => {
-      // One commit can claim 200 jobs of this size, but holds only about 130 of their failures.
-      const concurrency = 200;
-      await queue.addMany(Array(800).fill('x'.repeat(800)), once);
-      const activeCounts = [];
-      let runs = 0;
+soak(
+  'failures that are not yet written keep their concurrency slots, so active jobs never exceed the concurrency',
+  (t) =>
+    virtually(
+      async ({ store, queue }) => {
+        // One commit can claim 200 jobs of this size, but holds only about 130 of their failures.
+        const concurrency = 200;
+        await queue.addMany(Array(800).fill('x'.repeat(800)), once);
+        const activeCounts = [];
+        let runs = 0;
 
-      queue.work(
-        () => {
-          if (++runs % 50 === 0)
-            activeCounts.push(store.count({ prefix: 'balsa-queue/v1/q/active/' }));
-          throw 'no mail server';
-        },
-        { concurrency },
-      );
-      await drainedSoon(queue);
+        queue.work(
+          () => {
+            if (++runs % 50 === 0)
+              activeCounts.push(store.count({ prefix: 'balsa-queue/v1/q/active/' }));
+            throw 'no mail server';
+          },
+          { concurrency },
+        );
+        await drainedSoon(queue);
 
-      t.is(Math.max(...(await Promise.all(activeCounts))), concurrency);
-    },
-    { size: 1 },
-  ),
+        t.is(Math.max(...(await Promise.all(activeCounts))), concurrency);
+      },
+      { size: 1 },
+    ),
 );

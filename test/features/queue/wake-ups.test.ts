@@ -1,4 +1,7 @@
-/** No work waits beside a worker that could do it. Under virtual time. */
+/**
+ * Tests that no job is left waiting while a worker is free to run it. The tests run in virtual
+ * time.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -8,10 +11,10 @@ const ignore = () => {};
 
 const failures = {
   throws: () => Promise.reject(new Error('bad')),
-  'runs out of time': untilAbort,
+  'times out': untilAbort,
 };
 for (const [how, fail] of Object.entries(failures)) {
-  test(`a worker starts the next job after a last attempt that ${how}, in any turn`, (t) =>
+  test(`after a last attempt that ${how}, a worker starts the next job even if it is another worker's turn`, (t) =>
     virtually(async ({ queue }) => {
       let fails: ReturnType<typeof gate>;
       queue.work(untilAbort);
@@ -34,7 +37,7 @@ for (const [how, fail] of Object.entries(failures)) {
     }));
 }
 
-test('a job that is active again after a restore is run by its worker', (t) =>
+test('a job that a restore from backup makes active again is rerun by its worker', (t) =>
   virtually(async ({ store }) => {
     const restored = new AbortController();
     const { watch } = store;

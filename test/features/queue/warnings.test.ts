@@ -1,4 +1,4 @@
-/** The process warnings of a worker that has no `error` listener. */
+/** Tests the process warnings that a worker emits when it has no `error` listener. */
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -29,7 +29,7 @@ async function warningsFor(t, messages: string[]): Promise<string[]> {
 }
 
 test.serial(
-  'a warning suppresses its repetitions, but no other one with the same code',
+  'a repeated warning is suppressed, but a different warning with the same code is not',
   async (t) => {
     const messages = [
       'job 0zik0zj-11-10-3fa85f64b7c1 is 5 ms late',
@@ -42,26 +42,29 @@ test.serial(
   },
 );
 
-test.serial('names that contain a digit do not suppress each other', async (t) => {
+test.serial('warnings that differ only in names such as s3 and ec2 are both emitted', async (t) => {
   const messages = ['s3 is unreachable', 'ec2 is unreachable'];
 
   t.deepEqual(await warningsFor(t, messages), messages);
 });
 
-test.serial('a worker emits 10 warnings per minute, and those of a full store on top', (t) => {
-  const [{ emitWarning }, { now }] = [process, Date];
-  t.teardown(() => Object.assign(process, { emitWarning }) && Object.assign(Date, { now }));
-  const texts = [];
-  let timeMs = 0;
-  process.emitWarning = (text) => void texts.push(`${text}`.split(': ')[1]);
-  Date.now = () => timeMs;
-  const messages = upTo(20).map((at) => 'x'.repeat(at + 1));
-  const warnings = new Warnings('q');
+test.serial(
+  'a worker emits at most 10 warnings per minute, not counting warnings about a full store',
+  (t) => {
+    const [{ emitWarning }, { now }] = [process, Date];
+    t.teardown(() => Object.assign(process, { emitWarning }) && Object.assign(Date, { now }));
+    const texts = [];
+    let timeMs = 0;
+    process.emitWarning = (text) => void texts.push(`${text}`.split(': ')[1]);
+    Date.now = () => timeMs;
+    const messages = upTo(20).map((at) => 'x'.repeat(at + 1));
+    const warnings = new Warnings('q');
 
-  for (const message of messages) warnings.emit(new Error(message));
-  warnings.emit(new RaftError('RAFT_OVERLOADED', 'full', { details: { resource: 'store' } }));
-  timeMs += 60_000;
-  warnings.emit(new Error(messages[19]));
+    for (const message of messages) warnings.emit(new Error(message));
+    warnings.emit(new RaftError('RAFT_OVERLOADED', 'full', { details: { resource: 'store' } }));
+    timeMs += 60_000;
+    warnings.emit(new Error(messages[19]));
 
-  t.deepEqual(texts, [...messages.slice(0, 10), 'full', messages[19]]);
-});
+    t.deepEqual(texts, [...messages.slice(0, 10), 'full', messages[19]]);
+  },
+);

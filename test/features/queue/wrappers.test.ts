@@ -1,4 +1,8 @@
-/** A queue on wrappers that have only the public methods of a store, of its writes and of `tx`. */
+/**
+ * Tests a queue on store wrappers that forward only the public methods of a store, its atomic
+ * writes and its transactions. The queue calls `info()`, if available, to learn the store's codec
+ * and limits.
+ */
 import test from 'ava';
 import { methodTable } from '../../../src/api/method-table.js';
 import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
@@ -38,7 +42,10 @@ async function open(t, options = {}) {
   return store;
 }
 
-/** More jobs than one commit of etcd holds, one in a transaction, and one that fails. */
+/**
+ * Runs more jobs than fit in one etcd commit, one that is added in a transaction, and one that
+ * fails.
+ */
 async function runJobs(t, wrapper): Promise<void> {
   const queue = openQueue(wrapper, 'q');
   const numbers = Array.from({ length: 140 }, (_, at) => at);
@@ -62,17 +69,17 @@ async function runJobs(t, wrapper): Promise<void> {
   t.regex(await queuePrometheus(wrapper), /queue="q",state="failed"\} 1/);
 }
 
-onEachStore('a queue works on a wrapper that passes on the info of the store', (t, store) =>
+onEachStore('a queue works on a wrapper that forwards info()', (t, store) =>
   runJobs(t, wrap(store, ['store'])),
 );
 
 for (const codec of ['balsa', 'json']) {
-  test(`a queue works on a wrapper without any info (${codec})`, async (t) => {
+  test(`a queue works on a wrapper that has no info() method (${codec})`, async (t) => {
     await runJobs(t, wrap(await open(t, { codec })));
   });
 }
 
-test('the info of an atomic write counts if the store has none, or another one', async (t) => {
+test("the queue uses atomic().info() if the wrapper's own info is missing or invalid", async (t) => {
   const store = await open(t, { codec: 'json', valueBytesMax: 4_096 });
   const others = [
     undefined,
@@ -91,7 +98,7 @@ test('the info of an atomic write counts if the store has none, or another one',
   t.like(traitsOf(store), { isEtcd: false, valueBytesMax: 4_096 });
 });
 
-test('without info, the default sizes and the operations of etcd are assumed', async (t) => {
+test("without info(), the queue assumes the default size limits and etcd's operation limit", async (t) => {
   const store = await open(t);
   const wrapper = wrap(store);
 
@@ -101,7 +108,7 @@ test('without info, the default sizes and the operations of etcd are assumed', a
   t.is(traitsOf({ atomic: () => ({ set }) }).codec, expected.codec, 'one that logs values');
 });
 
-test('a tx is rejected only if it and the store identify different clients', async (t) => {
+test("a tx is rejected only if its info() and the store's info() identify different clients", async (t) => {
   const [store, other] = [await open(t), await open(t)];
   const add = (ofQueue, ofTx) => ofTx.transaction((tx) => openQueue(ofQueue, 'q').add(1, { tx }));
 
@@ -115,7 +122,7 @@ test('a tx is rejected only if it and the store identify different clients', asy
   t.is(await other.count(), 0);
 });
 
-test('a simulated store and its tx have the same info', (t) =>
+test('in a simulation, a store and its tx return the same info()', (t) =>
   virtually(async ({ on, store: cluster }) => {
     await on('web', async (_, store) => {
       t.is(await store.transaction((tx) => tx.info()), store.info());
@@ -123,7 +130,7 @@ test('a simulated store and its tx have the same info', (t) =>
     t.is(cluster.info().engine, 'balsa');
   }));
 
-test('only a promise of a store gets the advice to await it', async (t) => {
+test('openQueue() suggests await only if it is given a promise instead of a store', async (t) => {
   const store = await open(t);
 
   t.throws(() => openQueue(Promise.resolve(store), 'q'), { message: /Await the result/ });

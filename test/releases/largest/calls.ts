@@ -1,4 +1,7 @@
-/** Each kind of call whose size has a limit. They use public names only, so any release runs them. */
+/**
+ * Defines each kind of call whose size is limited. The calls use only the public API, so they run
+ * on any release.
+ */
 import { promisify } from 'node:util';
 import { until } from '../../support/until.js';
 
@@ -8,7 +11,7 @@ const keys = (length: number, prefix = 'k'): string[] =>
   Array.from({ length }, (_, at) => `${prefix}${at}`);
 const entries = (length: number) => keys(length).map((key) => [key, 1]);
 
-/** Entries whose values have so many bytes together. */
+/** Returns entries whose values add up to `bytes`. */
 function spread(bytes: number): [string, string][] {
   return keys(16).map((key, at) => [key, text(Math.floor((bytes + at) / 16))]);
 }
@@ -32,7 +35,7 @@ const codes = {
   bytes: (tx, size) => void setAll(tx, spread(size)),
 };
 
-/** A call gets an empty store. It resolves to false, or rejects, if the size does not fit. */
+/** Each call gets an empty store, and resolves to false or rejects if the size is too large. */
 export const calls: Record<string, (stage, size: number) => Promise<unknown>> = {
   getMany: ({ store }, size) => store.getMany(keys(size)),
   'lock: name': async ({ store }, size) => (await store.lock(text(size), { ttlMs })).release(),

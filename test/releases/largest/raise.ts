@@ -8,10 +8,10 @@ import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.js'
 import { calls } from './calls.js';
 import { fits, ownCheckout, readSizes, sizesFile } from './sizes.js';
 
-/** The search ends here, because some calls have no limit. */
+/** The search stops at these sizes, because some calls have no limit. */
 const ceiling = { count: 5_000, bytes: 2 ** 24 };
 
-/** A request of etcd has revisions and ids, whose lengths vary. */
+/** A margin for the revisions and ids in an etcd request, whose lengths vary. */
 const etcdSlackBytes = 32;
 
 /** The size that the last search has found is tried first: similar calls have similar limits. */

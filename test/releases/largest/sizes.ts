@@ -1,4 +1,6 @@
-/** The recorded size of each call, and the trial of a size on a built checkout. */
+/**
+ * Reads the recorded maximum size of each call, and tests whether a built checkout accepts a size.
+ */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +10,7 @@ import { calls } from './calls.js';
 export const ownCheckout: string = fileURLToPath(new URL('../../../../', import.meta.url));
 export const sizesFile: string = join(ownCheckout, 'test/releases/largest/sizes.json');
 
-/** By the name of the call: the size in an embedded store, and that on etcd. 0: it has no such call. */
+/** Returns each call's size on an embedded store and on etcd. 0 means that it is not supported. */
 export function readSizes(): Record<string, [number, number]> {
   return JSON.parse(readFileSync(sizesFile, 'utf8'));
 }
@@ -17,7 +19,7 @@ const refusals = ['RAFT_INVALID_OPTION', 'RAFT_KEY_TOO_LONG', 'RAFT_VALUE_TOO_LA
 const requestTimeoutMs = 60_000;
 const machines = { list: new URL('../fixtures/list-machine.js', import.meta.url) };
 
-/** Without a `url` of etcd, the store is embedded. */
+/** Returns whether a call of this size succeeds, on etcd if `url` is set, or else embedded. */
 export async function fits(
   { checkout, url }: { readonly checkout: string; readonly url?: string },
   name: string,

@@ -1,6 +1,7 @@
 /**
- * What the last release's tests need in order to pass in a later one. Only what the promise
- * excludes is a reason (docs/compatibility.md). Empty the three lists after each release.
+ * Lists the changes and exceptions that the last release's tests need to pass against the current
+ * package. Only changes that docs/compatibility.md allows justify an entry. Empty the three lists
+ * after each release.
  */
 import { elsewhere } from '../../support/elsewhere.js';
 

@@ -1,4 +1,7 @@
-/** Makes the compiled tests of a release use today's package, and finds those that need no more. */
+/**
+ * Redirects the imports of an old release's compiled tests to the current package, and finds the
+ * tests that need only its public API.
+ */
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -6,7 +9,7 @@ import { entryFiles } from '../../../build/reference/types/library.js';
 import { filesIn, link, manifest, root } from '../../package/project.js';
 import * as standIns from './fixtures/stand-ins.js';
 
-/** Internal names that tests use as tools, and that never reach into a store. They stay the old ones. */
+/** Internal test utilities that never access a store's internals. They keep their old versions. */
 const tools = [
   ...['Prng', 'systemClock', 'sleep', 'ScratchDirectory', 'EtcdMembers', 'createOutput'],
   ...['isRaftError', 'packError', 'unpackError', 'errorFor', 'codecs', 'onceStart', 'symmetric'],
@@ -18,7 +21,7 @@ const tools = [
   ...['lockDirectories', 'EmbeddedClient'],
 ];
 
-/** As the compiler writes them: each on one line. */
+/** Matches imports as the compiler emits them, each on one line. */
 const imports = /^(import|export) (?:(.+) from )?'([^']+)';$/gm;
 
 interface Uses {
@@ -30,7 +33,7 @@ interface Uses {
 
 const load = (path: string) => import(pathToFileURL(path).href);
 
-/** Changes the built checkout `older`. Returns its test files of public names, below test/. */
+/** Modifies the built checkout `older`. Returns the test files that use only the public API. */
 export async function redirectTests(older: string): Promise<string[]> {
   const dist = join(older, 'dist');
   // The release knows where its own entry points are. Today's paths may differ.

@@ -1,5 +1,5 @@
 /**
- * Runs the tests of public names that a release has, against the package of this checkout:
+ * Runs an old release's tests of the public API against this checkout's package:
  * node dist/test/releases/old-tests/run.js COMMIT [FOLDER...]
  *
  * They are the tests of its `npm test`. They check everything except the wording of messages,

@@ -1,3 +1,7 @@
+/**
+ * Tests `ignoreWording`, which lets an old release's tests pass when a message has only been
+ * reworded.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { ignoreWording } from './fixtures/ignore-wording.js';
@@ -13,7 +17,7 @@ const old = {
 };
 ignoreWording(old, ['write timed']);
 
-test('an old test accepts a reworded message', (t) => {
+test('the assertions of an old test accept a reworded message', (t) => {
   t.notThrows(() => {
     old.is(today, 'no answer of n2 within 1000 ms');
     old.regex(today, /no answer of n[123] within \d{4} ms/);
@@ -23,7 +27,7 @@ test('an old test accepts a reworded message', (t) => {
   });
 });
 
-test('an old test still compares everything else', (t) => {
+test('the assertions of an old test still reject different values, codes, numbers and node ids', (t) => {
   t.throws(() => old.is('a stored value', 'another stored value'));
   t.throws(() => old.is(today, ''));
   t.throws(() => old.is(today, 'no answer within 100 ms'));

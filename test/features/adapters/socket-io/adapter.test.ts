@@ -1,21 +1,27 @@
-/** The adapter for socket.io, in short. The soak has each operation, and the faults. */
+/**
+ * Tests the basics of the socket.io adapter. `operations.soak.test.ts` and `faults.soak.test.ts`
+ * cover every operation and the store faults.
+ */
 import test from 'ava';
 import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
 import { hangMs } from '../../../support/hang.js';
 import { received, siteOf, storeOf } from './sites.js';
 
-test.serial('a server of socket.io reaches the clients of another one', async (t) => {
-  const store = await storeOf(t);
-  const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
-  b.socket.join('red');
-  b.client.on('ask', (reply) => reply('b'));
+test.serial(
+  'broadcasts, acknowledgements and fetchSockets() reach the clients of another socket.io server',
+  async (t) => {
+    const store = await storeOf(t);
+    const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
+    b.socket.join('red');
+    b.client.on('ask', (reply) => reply('b'));
 
-  a.io.to('red').emit('user', { password: 'secret', toJSON: () => 'ann' });
+    a.io.to('red').emit('user', { password: 'secret', toJSON: () => 'ann' });
 
-  t.deepEqual(await received(a.io, [a, b]), [[], [['user', 'ann']]]);
-  t.deepEqual(await a.io.to('red').timeout(hangMs).emitWithAck('ask'), ['b']);
-  t.is((await a.io.fetchSockets()).length, 2);
-});
+    t.deepEqual(await received(a.io, [a, b]), [[], [['user', 'ann']]]);
+    t.deepEqual(await a.io.to('red').timeout(hangMs).emitWithAck('ask'), ['b']);
+    t.is((await a.io.fetchSockets()).length, 2);
+  },
+);
 
 test.serial('createAdapter rejects an invalid store or option', (t) => {
   const never = new Promise<never>(() => {});

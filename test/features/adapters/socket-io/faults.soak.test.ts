@@ -1,4 +1,8 @@
-/** The adapter for socket.io on a store that is slow, full, down, or forgets. */
+/**
+ * Tests the socket.io adapter on a store that is slow, full, unavailable, or compacts its history.
+ *
+ * Servers exchange messages by writing them to the store in batches, which are called frames.
+ */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
@@ -28,11 +32,12 @@ async function compact(store: Store): Promise<void> {
   await store.compact((await store.set('other', 1)).revision);
 }
 
-test.serial('a write with an unknown outcome neither loses nor doubles a message', async (t) => {
+test.serial('a write with an unknown outcome neither loses nor duplicates a message', async (t) => {
   const store = await storeOf(t);
   const late: (() => Promise<unknown>)[] = [];
   let attempts = 0;
-  // One attempt is done but fails, the next is done much later, and the third succeeds.
+  // The first attempt is applied but fails, the second is applied much later, and the third
+  // succeeds.
   const unsure = withFrameCommit(store, async (commit) => {
     attempts += 1;
     if (attempts % 3 === 0) return await commit();
@@ -55,70 +60,79 @@ test.serial('a write with an unknown outcome neither loses nor doubles a message
   t.deepEqual([codesOf(a), codesOf(b)], [['RAFT_TIMEOUT'], []]);
 });
 
-test.serial('a client of a server that is still opening its store misses nothing', async (t) => {
-  const store = await storeOf(t);
-  const a = await siteOf(t, store);
-  a.io.emit('before');
-  await a.io.fetchSockets();
-  let open: (store: Store) => void;
-  const opening = new Promise<Store>((resolve) => {
-    open = resolve;
-  });
-  let admittedEarly: number;
-  // The store opens when the client has asked to connect, and socket.io could have admitted it.
-  const onListening = async (io: Server) => {
-    const [link] = await once(io.engine, 'connection');
-    await once(link, 'message');
-    await setImmediate();
-    admittedEarly = io.sockets.sockets.size;
-    open(store);
-  };
+test.serial(
+  'a server admits clients only once its store is open, so they miss no message',
+  async (t) => {
+    const store = await storeOf(t);
+    const a = await siteOf(t, store);
+    a.io.emit('before');
+    await a.io.fetchSockets();
+    let open: (store: Store) => void;
+    const opening = new Promise<Store>((resolve) => {
+      open = resolve;
+    });
+    let admittedEarly: number;
+    // The store opens when the client has asked to connect, and socket.io could have admitted it.
+    const onListening = async (io: Server) => {
+      const [link] = await once(io.engine, 'connection');
+      await once(link, 'message');
+      await setImmediate();
+      admittedEarly = io.sockets.sockets.size;
+      open(store);
+    };
 
-  const b = await siteOf(t, opening, { onListening });
-  a.io.emit('after');
+    const b = await siteOf(t, opening, { onListening });
+    a.io.emit('after');
 
-  t.is(admittedEarly, 0);
-  t.is((await a.io.fetchSockets()).length, 2);
-  t.deepEqual(await received(a.io, [b]), [[['after']]]);
-});
+    t.is(admittedEarly, 0);
+    t.is((await a.io.fetchSockets()).length, 2);
+    t.deepEqual(await received(a.io, [b]), [[['after']]]);
+  },
+);
 
-test.serial('a server whose watch is compacted reads the frames that are kept', async (t) => {
-  const store = await storeOf(t);
-  const [a, b] = await Promise.all([siteOf(t, store), laggingSite(t, store)]);
-  const long = 'x'.repeat(1_000_000);
-  b.hold();
-  a.io.emit('long', long);
-  a.io.emit('short');
-  await a.io.close();
-  await compact(store);
+test.serial(
+  'a server whose watch is compacted catches up from the frames that are still stored',
+  async (t) => {
+    const store = await storeOf(t);
+    const [a, b] = await Promise.all([siteOf(t, store), laggingSite(t, store)]);
+    const long = 'x'.repeat(1_000_000);
+    b.hold();
+    a.io.emit('long', long);
+    a.io.emit('short');
+    await a.io.close();
+    await compact(store);
 
-  b.release();
+    b.release();
 
-  await until(() => b.got.length === 2);
-  t.deepEqual([b.got, b.errors], [[['long', long], ['short']], []]);
-  t.is((await b.io.fetchSockets()).length, 1);
-  const [left] = await listOf(store.keys({ prefix: 'socket.io/default/v1/frame/' }));
-  t.true((await store.ttl(left)) <= 30_000);
-});
+    await until(() => b.got.length === 2);
+    t.deepEqual([b.got, b.errors], [[['long', long], ['short']], []]);
+    t.is((await b.io.fetchSockets()).length, 1);
+    const [left] = await listOf(store.keys({ prefix: 'socket.io/default/v1/frame/' }));
+    t.true((await store.ttl(left)) <= 30_000);
+  },
+);
 
-test.serial('a server that has also passed keptBytesMax reports its loss', async (t) => {
-  const store = await storeOf(t);
-  const a = await siteOf(t, store, { keptBytesMax: 600_000 });
-  const b = await laggingSite(t, store);
-  b.hold();
-  a.io.emit('long', 'x'.repeat(3_000_000));
-  a.io.emit('short');
-  const prefix = 'socket.io/default/v1/frame/';
-  await until(async () => (await listOf(store.keys({ prefix }))).at(-1)?.endsWith('0c'));
-  await until(async () => (await framesIn(store)) <= 2);
-  await compact(store);
+test.serial(
+  'a server that falls behind by more than keptBytesMax reports the loss with RAFT_COMPACTED',
+  async (t) => {
+    const store = await storeOf(t);
+    const a = await siteOf(t, store, { keptBytesMax: 600_000 });
+    const b = await laggingSite(t, store);
+    b.hold();
+    a.io.emit('long', 'x'.repeat(3_000_000));
+    a.io.emit('short');
+    const prefix = 'socket.io/default/v1/frame/';
+    await until(async () => (await listOf(store.keys({ prefix }))).at(-1)?.endsWith('0c'));
+    await until(async () => (await framesIn(store)) <= 2);
+    await compact(store);
 
-  b.release();
+    b.release();
 
-  t.deepEqual([await received(a.io, [b]), codesOf(b)], [[[['short']]], ['RAFT_COMPACTED']]);
-});
+    t.deepEqual([await received(a.io, [b]), codesOf(b)], [[[['short']]], ['RAFT_COMPACTED']]);
+  },
+);
 
-test.serial('messages arrive through a store without history', async (t) => {
+test.serial('messages are delivered through a store with historyBytes: 0', async (t) => {
   const sites = await threeSites(t, await storeOf(t, { historyBytes: 0, valueBytesMax: 1_024 }));
 
   for (const n of numbers(1_000)) sites[0].io.emit('n', n);
@@ -127,22 +141,25 @@ test.serial('messages arrive through a store without history', async (t) => {
   t.deepEqual(await received(sites[0].io, sites), [expected, expected, expected]);
 });
 
-test.serial('a burst and a message of 5 MB arrive, and leave no frame', async (t) => {
-  const store = await storeOf(t);
-  const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), siteOf(t, store)]);
-  const file = Buffer.alloc(5_000_000, 'abcdefg');
+test.serial(
+  '10,000 messages and a 5 MB message are delivered, and their frames are then deleted',
+  async (t) => {
+    const store = await storeOf(t);
+    const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), siteOf(t, store)]);
+    const file = Buffer.alloc(5_000_000, 'abcdefg');
 
-  for (const n of numbers(10_000)) a.socket.broadcast.emit('n', n);
-  a.socket.broadcast.emit('file', file);
+    for (const n of numbers(10_000)) a.socket.broadcast.emit('n', n);
+    a.socket.broadcast.emit('file', file);
 
-  const [got] = await received(a.io, [b]);
-  t.true(file.equals(got.pop()[1] as Buffer));
-  t.is(got.map(([, n]) => n).join(), numbers(10_000).join());
-  await until(async () => (await framesIn(store)) === 0);
-  t.is(await store.count(), 2);
-});
+    const [got] = await received(a.io, [b]);
+    t.true(file.equals(got.pop()[1] as Buffer));
+    t.is(got.map(([, n]) => n).join(), numbers(10_000).join());
+    await until(async () => (await framesIn(store)) === 0);
+    t.is(await store.count(), 2);
+  },
+);
 
-test.serial('servers join a full store, and their messages pass', async (t) => {
+test.serial('servers can join and exchange messages when the store is full', async (t) => {
   const store = await storeOf(t, { storeBytesMax: 2 ** 20 });
   let keys = 0;
   for (const bytes of [100_000, 1_000, 0]) {
@@ -160,49 +177,62 @@ test.serial('servers join a full store, and their messages pass', async (t) => {
   await until(async () => (await framesIn(store)) === 0);
 });
 
-test.serial('while the store is down, messages wait up to waitingBytesMax', async (t) => {
-  const store = await storeOf(t);
-  let isDown = true;
-  const shaky = withFrameCommit(store, (commit) => (isDown ? Promise.reject(timeout()) : commit()));
-  const a = await siteOf(t, shaky, { waitingBytesMax: 35_000 });
-  const b = await siteOf(t, store);
-  const numbersOf = ([got]: unknown[][][]) => got.map(([, n]) => n);
+test.serial(
+  'while the store is down, messages are buffered up to waitingBytesMax and the rest are dropped',
+  async (t) => {
+    const store = await storeOf(t);
+    let isDown = true;
+    const shaky = withFrameCommit(store, (commit) =>
+      isDown ? Promise.reject(timeout()) : commit(),
+    );
+    const a = await siteOf(t, shaky, { waitingBytesMax: 35_000 });
+    const b = await siteOf(t, store);
+    const numbersOf = ([got]: unknown[][][]) => got.map(([, n]) => n);
 
-  for (const n of numbers(10)) a.io.emit('n', n, 'x'.repeat(10_000));
+    for (const n of numbers(10)) a.io.emit('n', n, 'x'.repeat(10_000));
 
-  t.deepEqual(numbersOf(await received(a.io.local, [a])), numbers(10));
-  await t.throwsAsync(a.io.timeout(50).fetchSockets(), { message: /did not deliver the request/ });
-  isDown = false;
-  t.deepEqual(numbersOf(await received(a.io, [b])), numbers(3));
-  t.deepEqual(codesOf(a), ['RAFT_OVERLOADED', 'RAFT_TIMEOUT']);
-});
+    t.deepEqual(numbersOf(await received(a.io.local, [a])), numbers(10));
+    await t.throwsAsync(a.io.timeout(50).fetchSockets(), {
+      message: /did not deliver the request/,
+    });
+    isDown = false;
+    t.deepEqual(numbersOf(await received(a.io, [b])), numbers(3));
+    t.deepEqual(codesOf(a), ['RAFT_OVERLOADED', 'RAFT_TIMEOUT']);
+  },
+);
 
-test.serial('a close gives up on a store that is down, and reports the loss', async (t) => {
-  const down = withFrameCommit(await storeOf(t), () => Promise.reject(timeout()));
-  const site = await siteOf(t, down, { timeoutMs: 50 });
-  site.io.emit('lost');
+test.serial(
+  'close() times out if the store is down, and reports the undelivered messages',
+  async (t) => {
+    const down = withFrameCommit(await storeOf(t), () => Promise.reject(timeout()));
+    const site = await siteOf(t, down, { timeoutMs: 50 });
+    site.io.emit('lost');
 
-  await site.io.close();
+    await site.io.close();
 
-  t.deepEqual(codesOf(site), ['RAFT_TIMEOUT', 'RAFT_STOPPED']);
-  t.deepEqual(await site.io.fetchSockets(), []);
-});
+    t.deepEqual(codesOf(site), ['RAFT_TIMEOUT', 'RAFT_STOPPED']);
+    t.deepEqual(await site.io.fetchSockets(), []);
+  },
+);
 
-test.serial('a close waits for what the handlers of disconnect send and ask', async (t) => {
-  const [a, b] = await threeSites(t, await storeOf(t));
-  let others: Promise<unknown[]>;
-  a.socket.on('disconnect', () => {
-    a.io.emit('left');
-    others = a.io.fetchSockets();
-  });
+test.serial(
+  'close() waits for the messages and requests that disconnect handlers send',
+  async (t) => {
+    const [a, b] = await threeSites(t, await storeOf(t));
+    let others: Promise<unknown[]>;
+    a.socket.on('disconnect', () => {
+      a.io.emit('left');
+      others = a.io.fetchSockets();
+    });
 
-  await a.io.close();
+    await a.io.close();
 
-  t.is((await others).length, 2);
-  t.deepEqual([await received(b.io, [b]), a.errors], [[[['left']]], []]);
-});
+    t.is((await others).length, 2);
+    t.deepEqual([await received(b.io, [b]), a.errors], [[[['left']]], []]);
+  },
+);
 
-test.serial('the requests of other servers do not prolong a close', async (t) => {
+test.serial('a steady stream of requests from other servers does not delay close()', async (t) => {
   const store = await storeOf(t);
   const b = await siteOf(t, store);
   const asked: Promise<unknown>[] = [];
@@ -222,22 +252,25 @@ test.serial('the requests of other servers do not prolong a close', async (t) =>
   t.deepEqual(a.errors, []);
 });
 
-test.serial('without a store, local clients are served, and requests fail', async (t) => {
-  const store = await storeOf(t);
-  const refusal = new RaftError('RAFT_STORAGE_LOCKED', 'in use');
-  const sites = await Promise.all([siteOf(t, Promise.reject(refusal)), siteOf(t, store)]);
-  await store.close();
+test.serial(
+  'if the store is closed or fails to open, local clients are served and cross-server requests fail',
+  async (t) => {
+    const store = await storeOf(t);
+    const refusal = new RaftError('RAFT_STORAGE_LOCKED', 'in use');
+    const sites = await Promise.all([siteOf(t, Promise.reject(refusal)), siteOf(t, store)]);
+    await store.close();
 
-  for (const [at, code] of ['RAFT_STORAGE_LOCKED', 'RAFT_STOPPED'].entries()) {
-    const site = sites[at];
-    await t.throwsAsync(site.io.fetchSockets(), { code });
-    await t.throwsAsync(site.io.serverSideEmitWithAck('hello'), { code });
-    t.deepEqual(await received(site.io, [site]), [[]]);
-    t.is(site.errors.at(-1).code, code);
-  }
-});
+    for (const [at, code] of ['RAFT_STORAGE_LOCKED', 'RAFT_STOPPED'].entries()) {
+      const site = sites[at];
+      await t.throwsAsync(site.io.fetchSockets(), { code });
+      await t.throwsAsync(site.io.serverSideEmitWithAck('hello'), { code });
+      t.deepEqual(await received(site.io, [site]), [[]]);
+      t.is(site.errors.at(-1).code, code);
+    }
+  },
+);
 
-test.serial('a server whose lease or key is gone joins again', async (t) => {
+test.serial('a server rejoins if its lease is revoked or its key is deleted', async (t) => {
   const store = await storeOf(t);
   const leases = [];
   const lease = async (options) => leases[leases.push(await store.lease(options)) - 1];
@@ -254,20 +287,23 @@ test.serial('a server whose lease or key is gone joins again', async (t) => {
   t.deepEqual([a.errors, b.errors], [[], []]);
 });
 
-test.serial('a message of version 1 is read, and foreign keys are skipped', async (t) => {
-  const store = await storeOf(t);
-  const site = await siteOf(t, store);
-  const outbox = new Outbox();
-  const fields = '{"opts":{"rooms":[],"except":[],"flags":{}}}';
-  outbox.add(joinParts(['no JSON']), Infinity);
-  outbox.add(joinParts(['{"type":3,"nsp":"/"}', fields, '2["old",1]']), Infinity);
+test.serial(
+  'a message in format version 1 is delivered, and unrecognized keys and values are skipped',
+  async (t) => {
+    const store = await storeOf(t);
+    const site = await siteOf(t, store);
+    const outbox = new Outbox();
+    const fields = '{"opts":{"rooms":[],"except":[],"flags":{}}}';
+    outbox.add(joinParts(['no JSON']), Infinity);
+    outbox.add(joinParts(['{"type":3,"nsp":"/"}', fields, '2["old",1]']), Infinity);
 
-  await store.set('socket.io/default/v1/note', 1);
-  await store.set('socket.io/default/v1/server/a', 'text');
-  await store.set('socket.io/default/v1/frame/a/00000000001', 7);
-  await store.set('socket.io/default/v1/frame/b/00000000001', outbox.takeFrame(1_000).frame);
+    await store.set('socket.io/default/v1/note', 1);
+    await store.set('socket.io/default/v1/server/a', 'text');
+    await store.set('socket.io/default/v1/frame/a/00000000001', 7);
+    await store.set('socket.io/default/v1/frame/b/00000000001', outbox.takeFrame(1_000).frame);
 
-  t.is((await site.io.fetchSockets()).length, 1);
-  t.deepEqual(await received(site.io, [site]), [[['old', 1]]]);
-  t.deepEqual(codesOf(site), ['RAFT_VALUE_UNREADABLE', 'RAFT_VALUE_UNREADABLE']);
-});
+    t.is((await site.io.fetchSockets()).length, 1);
+    t.deepEqual(await received(site.io, [site]), [[['old', 1]]]);
+    t.deepEqual(codesOf(site), ['RAFT_VALUE_UNREADABLE', 'RAFT_VALUE_UNREADABLE']);
+  },
+);

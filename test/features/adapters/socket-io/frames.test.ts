@@ -1,4 +1,7 @@
-/** Messages in frames, and the stored form of both. */
+/**
+ * Tests how the socket.io adapter packs messages into frames, the size-limited values that it
+ * writes to the store, and the stored format of keys and frames.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import {
@@ -9,7 +12,7 @@ import {
 } from '../../../../src/features/adapters/socket-io/frames.js';
 import { Keys } from '../../../../src/features/adapters/socket-io/keys.js';
 
-test('messages come out of frames of any size as they went in', (t) => {
+test('messages are unchanged after being packed into frames of any size and unpacked', (t) => {
   const part = fc.oneof(fc.string({ unit: 'grapheme' }), fc.uint8Array().map(Buffer.from));
   const messages = fc.array(fc.array(part, { minLength: 1 }));
 
@@ -29,7 +32,7 @@ test('messages come out of frames of any size as they went in', (t) => {
   );
 });
 
-test('a long message whose start is missing is skipped', (t) => {
+test('a message that spans frames is skipped if its first frame is missing', (t) => {
   const outbox = new Outbox();
   for (const text of ['x'.repeat(40), 'next']) outbox.add(joinParts([text]), Infinity);
   outbox.takeFrame(40);
@@ -39,7 +42,7 @@ test('a long message whose start is missing is skipped', (t) => {
   t.deepEqual(messages, [joinParts(['next'])]);
 });
 
-test('keys and frames of version 1 keep their bytes', (t) => {
+test('keys and frames are encoded exactly as format version 1 defines', (t) => {
   const keys = new Keys('a/b');
   const outbox = new Outbox();
 

@@ -1,11 +1,14 @@
-/** `fetchSockets` returns whole handshakes, and never writes one to the store unencrypted. */
+/**
+ * Tests that `fetchSockets` returns complete handshakes, and never writes one to the store
+ * unencrypted.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { MessageType } from '../../../../src/features/adapters/socket-io/base.js';
 import { Member } from '../../../../src/features/adapters/socket-io/member.js';
 import { until } from '../../../support/until.js';
 import { siteOf, storeOf } from './sites.js';
 
-/** Two servers, of which `b` has a client with secrets. `written` gets all values of the store. */
+/** Starts two servers, where `b` has a client with secrets, and records all stored values. */
 async function stage(t: ExecutionContext) {
   const store = await storeOf(t, { codec: 'bytes' });
   const written: string[] = [];
@@ -50,30 +53,36 @@ test.serial('fetchSockets returns secrets that the store never contains', async 
   t.notRegex(await stored(), /SECRET/);
 });
 
-test.serial('a request without a key, as from 0.7.0, gets no handshake and fails', async (t) => {
-  const { a, b, stored } = await stage(t);
-  rewrite(t, MessageType.FETCH_SOCKETS, ({ opts }) => ({ opts }));
+test.serial(
+  'a request without an encryption key, as 0.7.0 sends, gets no handshake and times out',
+  async (t) => {
+    const { a, b, stored } = await stage(t);
+    rewrite(t, MessageType.FETCH_SOCKETS, ({ opts }) => ({ opts }));
 
-  t.deepEqual(await a.io.in('blue').fetchSockets(), []);
-  await t.throwsAsync(a.io.in('red').timeout(20).fetchSockets(), { code: 'RAFT_TIMEOUT' });
+    t.deepEqual(await a.io.in('blue').fetchSockets(), []);
+    await t.throwsAsync(a.io.in('red').timeout(20).fetchSockets(), { code: 'RAFT_TIMEOUT' });
 
-  await until(() => b.errors.length > 0);
-  t.regex(b.errors[0].message, /fetchSockets.*Upgrade balsa/);
-  t.notRegex(await stored(), /SECRET/);
-});
+    await until(() => b.errors.length > 0);
+    t.regex(b.errors[0].message, /fetchSockets.*Upgrade balsa/);
+    t.notRegex(await stored(), /SECRET/);
+  },
+);
 
-test.serial('a response that is not encrypted, as from 0.7.0, is accepted', async (t) => {
+test.serial('an unencrypted response, as 0.7.0 sends, is accepted', async (t) => {
   const { a } = await stage(t);
   rewrite(t, MessageType.FETCH_SOCKETS_RESPONSE, () => ({ sockets: [{ id: 'old', rooms: [] }] }));
 
   t.like(await a.io.in('red').fetchSockets(), [{ id: 'old' }]);
 });
 
-test.serial('a damaged response fails the call', async (t) => {
-  const { a } = await stage(t);
-  rewrite(t, MessageType.FETCH_SOCKETS_RESPONSE, ({ sealed }) => ({
-    sealed: { ...sealed, text: sealed.text.slice(4) },
-  }));
+test.serial(
+  'a corrupted response makes fetchSockets() fail with RAFT_VALUE_UNREADABLE',
+  async (t) => {
+    const { a } = await stage(t);
+    rewrite(t, MessageType.FETCH_SOCKETS_RESPONSE, ({ sealed }) => ({
+      sealed: { ...sealed, text: sealed.text.slice(4) },
+    }));
 
-  await t.throwsAsync(a.io.fetchSockets(), { code: 'RAFT_VALUE_UNREADABLE' });
-});
+    await t.throwsAsync(a.io.fetchSockets(), { code: 'RAFT_VALUE_UNREADABLE' });
+  },
+);

@@ -1,4 +1,9 @@
-/** A server of socket.io that hangs or closes, and what stays in the store. */
+/**
+ * Tests what happens when a socket.io server hangs, lags or closes, and which data remains in the
+ * store.
+ *
+ * Servers exchange messages by writing them to the store in batches, which are called frames.
+ */
 import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +34,7 @@ async function frameBytesIn(store: Store): Promise<number> {
   return frames.reduce((sum, { value }) => sum + (value as Uint8Array).length, 0);
 }
 
-test('a server that hangs is left out and rejoins, while idle ones stay', async (t) => {
+test('a hung server is removed and later rejoins, while idle servers stay members', async (t) => {
   const store = await storeOf(t);
   const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), siteOf(t, store)]);
   const joins = await joinsIn(store);
@@ -52,10 +57,10 @@ test('a server that hangs is left out and rejoins, while idle ones stay', async 
   t.deepEqual([a.errors, b.errors, c.errors], [[], [], []]);
 });
 
-test('the frames for a server that lags give way to the application', async (t) => {
+test('frames kept for a lagging server are deleted when the application needs the space', async (t) => {
   const store = await storeOf(t, { storeBytesMax: 2 ** 21 });
   const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), siteOf(t, store)]);
-  // This server reads nothing, but is never silent. So only the lack of room deletes frames.
+  // This server reads nothing but keeps announcing itself, so only lack of space deletes frames.
   const announce = () => store.set('socket.io/default/v1/server/c', { read: 0, sent: 0 });
   await announce();
   const timer = setInterval(announce, 500);
@@ -73,7 +78,7 @@ test('the frames for a server that lags give way to the application', async (t) 
   t.deepEqual(a.errors, []);
 });
 
-test('messages arrive through a full store without history', async (t) => {
+test('messages are delivered through a full store that keeps no history', async (t) => {
   const store = await storeOf(t, { storeBytesMax: 10_000, historyBytes: 0 });
   await store.atomic().set('order', new Uint8Array(10_000)).commit({ reserveBytes: 20_000 });
   const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
@@ -85,7 +90,7 @@ test('messages arrive through a full store without history', async (t) => {
   }
 });
 
-test('idle servers write nothing, and the next request leaves out a server that hangs', async (t) => {
+test('idle servers write nothing, and the next request completes without a server that hangs', async (t) => {
   const store = await storeOf(t);
   const [a, b] = await Promise.all([siteOf(t, store), laggingSite(t, store)]);
   const revisionNow = async () => (await store.atomic().commit()).revision;
@@ -113,7 +118,7 @@ test('the frames of a closed server are deleted once the other servers have read
 });
 
 for (const codec of ['balsa', 'json']) {
-  test(`messages arrive when only small calls have a reserve left (${codec})`, async (t) => {
+  test(`messages are delivered when the store has reserved space only for small writes (${codec} codec)`, async (t) => {
     const store = await storeOf(t, { storeBytesMax: 10_000, codec });
     const fill = (key: string) => store.atomic().set(key, 'x'.repeat(264_500));
     for (const key of 'abcd') await fill(key).commit({ reserveBytes: 2 ** 20 });
@@ -147,7 +152,10 @@ test('a frame that may already be stored is retried in full, even if the store h
   t.deepEqual(await received(a.io, [b]), [[]]);
 });
 
-/** Two servers. The first announces its clients, and its close lasts until `resume`. */
+/**
+ * Starts two servers. The first broadcasts when clients connect or disconnect, and its `close`
+ * blocks until `resume` is called.
+ */
 async function closingSite(t: ExecutionContext) {
   const store = await storeOf(t);
   let isHeld = true;
@@ -172,7 +180,7 @@ async function closingSite(t: ExecutionContext) {
   return { a, b, knock, resume: () => (isHeld = false) };
 }
 
-test('a client that comes during a close is not admitted, and tries again', async (t) => {
+test('a client that connects during close() is not admitted, and tries to reconnect', async (t) => {
   const { a, b, knock, resume } = await closingSite(t);
   const closing = a.io.close();
 
@@ -203,7 +211,7 @@ test('other servers see the disconnect of a client that a middleware admits duri
   t.deepEqual([await received(b.io, [b]), a.errors], [[[['first'], ['came'], ['left']]], []]);
 });
 
-test('a message after a close is reported, unless the server was alone', async (t) => {
+test('emitting after close() reports RAFT_STOPPED, unless there was no other server', async (t) => {
   const store = await storeOf(t);
   const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
 
@@ -217,7 +225,7 @@ test('a message after a close is reported, unless the server was alone', async (
   t.deepEqual([a.errors.map(({ code }) => code), b.errors], [['RAFT_STOPPED'], []]);
 });
 
-test('a close reports its loss even just after another one', async (t) => {
+test('close() reports undelivered messages even if another loss was just reported', async (t) => {
   const down = withFrameCommit(await storeOf(t), () => new Promise(() => {}));
   const { io, errors } = await siteOf(t, down, { timeoutMs: 50, waitingBytesMax: 1_000 });
   io.emit('short');

@@ -1,4 +1,4 @@
-/** What socket.io promises of every adapter, with real clients. */
+/** Tests the operations that socket.io requires of every adapter, with real servers and clients. */
 import test from 'ava';
 import { Server } from 'socket.io';
 import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
@@ -17,86 +17,98 @@ class User {
   }
 }
 
-onEachStore('servers of socket.io act as one, and leave no key', async (t, store) => {
-  const sites = await threeSites(t, store);
-  const [{ io }, b, c] = sites;
-  b.socket.join(['red', 'green']);
-  c.socket.join('green');
-  for (const [at, { client }] of sites.entries()) client.on('ask', (reply) => reply(at));
-  const long = 'é'.repeat(300_000);
+onEachStore(
+  'rooms, broadcasts and acknowledgements work across three servers, which leave no keys after closing',
+  async (t, store) => {
+    const sites = await threeSites(t, store);
+    const [{ io }, b, c] = sites;
+    b.socket.join(['red', 'green']);
+    c.socket.join('green');
+    for (const [at, { client }] of sites.entries()) client.on('ask', (reply) => reply(at));
+    const long = 'é'.repeat(300_000);
 
-  io.to('red').to('green').emit('once');
-  io.except('red').emit('not red');
-  io.to(c.socket.id).emit('long', long, new User());
-  io.local.emit('local');
+    io.to('red').to('green').emit('once');
+    io.except('red').emit('not red');
+    io.to(c.socket.id).emit('long', long, new User());
+    io.local.emit('local');
 
-  t.deepEqual(await received(io, sites), [
-    [['not red'], ['local']],
-    [['once']],
-    [['once'], ['not red'], ['long', long, { name: 'ann' }]],
-  ]);
-  t.deepEqual((await io.timeout(hangMs).emitWithAck('ask')).sort(), [0, 1, 2]);
-  const green = await io.in('green').fetchSockets();
-  t.deepEqual(green.map(({ id }) => id).sort(), [b.socket.id, c.socket.id].sort());
-  await Promise.all(sites.map((site) => site.io.close()));
-  await emptied(store);
-  t.deepEqual(
-    sites.flatMap(({ errors }) => errors),
-    [],
-  );
-});
+    t.deepEqual(await received(io, sites), [
+      [['not red'], ['local']],
+      [['once']],
+      [['once'], ['not red'], ['long', long, { name: 'ann' }]],
+    ]);
+    t.deepEqual((await io.timeout(hangMs).emitWithAck('ask')).sort(), [0, 1, 2]);
+    const green = await io.in('green').fetchSockets();
+    t.deepEqual(green.map(({ id }) => id).sort(), [b.socket.id, c.socket.id].sort());
+    await Promise.all(sites.map((site) => site.io.close()));
+    await emptied(store);
+    t.deepEqual(
+      sites.flatMap(({ errors }) => errors),
+      [],
+    );
+  },
+);
 
-test.serial('a client of another server gets what socket.io alone would send', async (t) => {
-  const sites = await threeSites(t, await storeOf(t));
-  const [{ io, socket }] = sites;
-  const bytes = () => Uint8Array.from([1, 2, 3, 4, 5, 6]);
-  const values = [
-    ...[new User(), new Date(7), undefined, null, Number.NaN, '\ud800', new Map([[1, 2]])],
-    ...[[undefined, () => {}], { gone: undefined }, { toJSON: 'text' }, new Error('no')],
-    ...[
-      Buffer.alloc(0),
-      bytes().buffer,
-      bytes().subarray(2, 4),
-      new Uint16Array(bytes().buffer, 2),
-    ],
-    ...[new DataView(bytes().buffer, 1, 2), { user: new User(), at: new Date(7), file: bytes() }],
-    { toJSON: () => ({ file: Buffer.from('abc') }) },
-  ];
-  for (const value of values) socket.emit('value', value, 1);
-  const [expected] = await received(io, sites);
+test.serial(
+  'clients of other servers receive the same values as with a direct socket.emit()',
+  async (t) => {
+    const sites = await threeSites(t, await storeOf(t));
+    const [{ io, socket }] = sites;
+    const bytes = () => Uint8Array.from([1, 2, 3, 4, 5, 6]);
+    const values = [
+      ...[new User(), new Date(7), undefined, null, Number.NaN, '\ud800', new Map([[1, 2]])],
+      ...[[undefined, () => {}], { gone: undefined }, { toJSON: 'text' }, new Error('no')],
+      ...[
+        Buffer.alloc(0),
+        bytes().buffer,
+        bytes().subarray(2, 4),
+        new Uint16Array(bytes().buffer, 2),
+      ],
+      ...[new DataView(bytes().buffer, 1, 2), { user: new User(), at: new Date(7), file: bytes() }],
+      { toJSON: () => ({ file: Buffer.from('abc') }) },
+    ];
+    for (const value of values) socket.emit('value', value, 1);
+    const [expected] = await received(io, sites);
 
-  for (const value of values) io.emit('value', value, 1);
+    for (const value of values) io.emit('value', value, 1);
 
-  t.is(expected.length, values.length);
-  t.deepEqual(await received(io, sites), [expected, expected, expected]);
-});
+    t.is(expected.length, values.length);
+    t.deepEqual(await received(io, sites), [expected, expected, expected]);
+  },
+);
 
-test.serial('a change after emit reaches no client of another server', async (t) => {
-  const [{ io }, b] = await threeSites(t, await storeOf(t));
-  const value = { count: 1, file: Buffer.from([1]) };
+test.serial(
+  "mutating a value after emit() does not change what other servers' clients receive",
+  async (t) => {
+    const [{ io }, b] = await threeSites(t, await storeOf(t));
+    const value = { count: 1, file: Buffer.from([1]) };
 
-  io.emit('value', value);
-  value.count = 2;
-  value.file[0] = 2;
+    io.emit('value', value);
+    value.count = 2;
+    value.file[0] = 2;
 
-  t.deepEqual(await received(io, [b]), [[['value', { count: 1, file: Buffer.from([1]) }]]]);
-});
+    t.deepEqual(await received(io, [b]), [[['value', { count: 1, file: Buffer.from([1]) }]]]);
+  },
+);
 
-test.serial('what cannot be encoded throws in emit, and later messages arrive', async (t) => {
-  const sites = await threeSites(t, await storeOf(t));
-  const [{ io }] = sites;
-  const cycle = { self: {} };
-  cycle.self = cycle;
+test.serial(
+  'emit() throws for a value that cannot be encoded, and later messages are still delivered',
+  async (t) => {
+    const sites = await threeSites(t, await storeOf(t));
+    const [{ io }] = sites;
+    const cycle = { self: {} };
+    cycle.self = cycle;
 
-  t.throws(() => io.emit('value', 1n), { instanceOf: TypeError });
-  t.throws(() => io.emit('value', cycle));
-  t.throws(() => io.serverSideEmit('value', cycle, () => {}), { instanceOf: TypeError });
-  t.throws(() => io.emit('value', new Blob(['a'])), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
+    t.throws(() => io.emit('value', 1n), { instanceOf: TypeError });
+    t.throws(() => io.emit('value', cycle));
+    t.throws(() => io.serverSideEmit('value', cycle, () => {}), { instanceOf: TypeError });
+    t.throws(() => io.emit('value', new Blob(['a'])), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
 
-  t.deepEqual(await received(io, sites), [[], [], []]);
-});
+    t.deepEqual(await received(io, sites), [[], [], []]);
+  },
+);
 
-test.serial('joins, leaves, emits and disconnects happen in the order of the calls', async (t) => {
+test.serial('joins, leaves, emits and disconnects take effect in call order', async (t) => {
   const sites = await threeSites(t, await storeOf(t));
   const [{ io, socket }, b, c] = sites;
   const reasons: string[] = [];
@@ -117,7 +129,7 @@ test.serial('joins, leaves, emits and disconnects happen in the order of the cal
 });
 
 test.serial(
-  'acknowledgements come from all clients, from one, from none, or too late',
+  'emitWithAck() collects responses from all, one or no clients, and times out if one is missing',
   async (t) => {
     const sites = await threeSites(t, await storeOf(t));
     const [{ io }, b, c] = sites;
@@ -139,7 +151,7 @@ test.serial(
   },
 );
 
-test.serial('fetchSockets and serverSideEmit carry JSON', async (t) => {
+test.serial('fetchSockets() and serverSideEmit() transfer their data as JSON', async (t) => {
   const [a, b, c] = await threeSites(t, await storeOf(t));
   const value = { user: new User(), at: new Date(0), file: Buffer.from([1]), list: [undefined] };
   const json = JSON.parse(JSON.stringify(value));
@@ -179,7 +191,7 @@ test.serial(
 );
 
 test.serial(
-  '100 dynamic namespaces share one key, and need not exist on each server',
+  '100 dynamic namespaces share one store key per server, and need not exist on every server',
   async (t) => {
     const store = await storeOf(t);
     const server = { cleanupEmptyChildNamespaces: true };
@@ -203,18 +215,21 @@ test.serial(
   },
 );
 
-test.serial('servers that use a different store namespace receive nothing', async (t) => {
-  const store = await storeOf(t);
-  const [a, b] = await Promise.all(
-    ['a', 'a/v1'].map((namespace) => siteOf(t, store, { namespace })),
-  );
+test.serial(
+  "servers with different values of the namespace option don't see each other",
+  async (t) => {
+    const store = await storeOf(t);
+    const [a, b] = await Promise.all(
+      ['a', 'a/v1'].map((namespace) => siteOf(t, store, { namespace })),
+    );
 
-  b.io.emit('secret');
+    b.io.emit('secret');
 
-  t.is((await b.io.fetchSockets()).length, 1);
-  t.is((await a.io.fetchSockets()).length, 1);
-  t.deepEqual(a.got, []);
-});
+    t.is((await b.io.fetchSockets()).length, 1);
+    t.is((await a.io.fetchSockets()).length, 1);
+    t.deepEqual(a.got, []);
+  },
+);
 
 test.serial(
   'with connectionStateRecovery, events arrive unchanged, and the adapter warns',
@@ -230,16 +245,19 @@ test.serial(
   },
 );
 
-test.serial('an adapter that is replaced leaves, and one can serve two servers', async (t) => {
-  const store = await storeOf(t);
-  const site = await siteOf(t, store);
-  const adapter = createAdapter(store, { namespace: 'new' });
-  const other = new Server({ adapter });
-  t.teardown(() => other.sockets.adapter.close());
+test.serial(
+  'a replaced adapter removes its keys, and one createAdapter() result can serve two servers',
+  async (t) => {
+    const store = await storeOf(t);
+    const site = await siteOf(t, store);
+    const adapter = createAdapter(store, { namespace: 'new' });
+    const other = new Server({ adapter });
+    t.teardown(() => other.sockets.adapter.close());
 
-  site.io.adapter(adapter);
+    site.io.adapter(adapter);
 
-  await until(async () => (await store.count({ prefix: 'socket.io/default/' })) === 0);
-  await until(async () => (await other.sockets.adapter.serverCount()) === 2);
-  t.is(await framesIn(store), 0);
-});
+    await until(async () => (await store.count({ prefix: 'socket.io/default/' })) === 0);
+    await until(async () => (await other.sockets.adapter.serverCount()) === 2);
+    t.is(await framesIn(store), 0);
+  },
+);

@@ -1,4 +1,7 @@
-/** Three processes with real clients. One ends in the middle of their numbered streams. */
+/**
+ * Tests three socket.io server processes with real clients. Each server broadcasts a stream of
+ * numbered messages, and one is terminated in the middle.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -65,11 +68,17 @@ async function endFirst(t: ExecutionContext, place: string, signal: NodeJS.Signa
 }
 
 for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
-  test.serial(`no message of socket.io is lost or doubled if the host gets ${signal}`, (t) => {
-    return endFirst(t, directoryOf(t), signal);
-  });
+  test.serial(
+    `no socket.io message is lost or duplicated if the store's host process receives ${signal}`,
+    (t) => {
+      return endFirst(t, directoryOf(t), signal);
+    },
+  );
 }
 
-withEtcd('on etcd, requests of socket.io outlast a server that is killed', async (t) => {
-  await endFirst(t, urlOf(await etcd()), 'SIGKILL');
-});
+withEtcd(
+  'on etcd, socket.io messages and requests continue after a server is killed',
+  async (t) => {
+    await endFirst(t, urlOf(await etcd()), 'SIGKILL');
+  },
+);

@@ -1,4 +1,4 @@
-/** How the socket.io adapter limits its reports of failures. */
+/** Tests that the socket.io adapter does not report the same failure repeatedly. */
 import test from 'ava';
 import { RaftError } from '../../../../src/base/errors.js';
 import { Scope } from '../../../../src/features/adapters/socket-io/scope.js';

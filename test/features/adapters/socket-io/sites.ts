@@ -1,4 +1,7 @@
-/** Servers of socket.io in this process, each with real clients. */
+/**
+ * Starts socket.io servers in the test's process. A "site" is a server with one real client, and a
+ * "visitor" is a client.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -13,7 +16,7 @@ import { openStore, type RaftError, type Store } from '../../../../src/index.js'
 import { hangMs } from '../../../support/hang.js';
 import { until } from '../../../support/until.js';
 
-/** A client, and the events that it has got, each as its name and its arguments. */
+/** A client and the events that it has received, each as an array of name and arguments. */
 export interface Visitor {
   readonly client: Client;
   readonly got: unknown[][];
@@ -29,7 +32,7 @@ export interface Site extends Visitor {
 
 interface SiteOptions extends SocketIoOptions {
   readonly server?: Partial<ServerOptions>;
-  /** Gets the server before its client connects. */
+  /** Called with the server before its client connects. */
   readonly onListening?: (io: Server) => void;
 }
 
@@ -67,7 +70,7 @@ export async function siteOf(
   return { io, port, errors, socket: io.sockets.sockets.get(visitor.client.id), ...visitor };
 }
 
-/** A server that reads nothing after `hold`. `release` lets its watch go on from where it was. */
+/** Starts a server whose watch pauses on `hold` and resumes on `release`. */
 export async function laggingSite(
   t: ExecutionContext,
   store: Store,
@@ -98,7 +101,10 @@ export async function threeSites(t: ExecutionContext, store: Store): Promise<Sit
   return sites;
 }
 
-/** Resolves to what each visitor has got since the last call. A last event shows that it is all. */
+/**
+ * Resolves to the events that each visitor has received since the last call. A final marker event
+ * proves that no more are on the way.
+ */
 export async function received(
   sender: { emit(name: string): unknown },
   visitors: readonly Visitor[],
@@ -112,14 +118,14 @@ export function numbers(count: number): number[] {
   return Array.from({ length: count }, (_, at) => at);
 }
 
-/** The store with other methods. */
+/** Wraps a store, overriding some of its methods. */
 export function wrapped(store: Store, methods: Partial<Store>): Store {
   return new Proxy(store, {
     get: (target, name) => methods[name] ?? target[name]?.bind(target),
   });
 }
 
-/** The store, but `commit` stands in for the commit of each frame. */
+/** Wraps a store so that `commit` intercepts the commit of each frame. */
 export function withFrameCommit(
   store: Store,
   commit: (real: () => Promise<unknown>) => Promise<unknown>,
@@ -136,7 +142,7 @@ export function withFrameCommit(
   return wrapped(store, { atomic });
 }
 
-/** Without their TTL, the frames go only if the server deletes them. */
+/** Wraps a store to drop the TTL of frames, so that only the server can delete them. */
 export function withoutTtl(store: Store): Store {
   const atomic = () => {
     const write = store.atomic();
