@@ -11,6 +11,10 @@
  * entries as in the paper. Each follower's `lossScore` tracks its recent losses, and determines how
  * many consecutive heartbeats come with a resend. This file only sets `Progress.retry`, and
  * `replication.ts` sends the message.
+ *
+ * A snapshot is sent one part at a time. If a part is unacknowledged after an election timeout, the
+ * leader sends checks, and resends the part when one is rejected. The rejection does not name the
+ * missing part, so on a very slow link a part may be sent twice although nothing was lost.
  */
 import type { MessageOf } from './message.js';
 import type { Progress } from './progress.js';

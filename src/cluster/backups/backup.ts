@@ -7,7 +7,7 @@
  * export starts over, possibly with a new leader, until the timeout.
  *
  * The other files of this directory validate the destination (`backup-path.ts`) and load a backup
- * into a new cluster (`restore.ts`) or a running one (`import.ts`).
+ * into nodes that are not running (`restore.ts`).
  */
 import { resolve } from 'node:path';
 import { isRaftError } from '../../base/errors.js';

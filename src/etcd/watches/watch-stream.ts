@@ -5,6 +5,12 @@
  * A silent stream may simply have no events, or its member may be hung. `WatchPool` tells the two
  * apart by calling `ping`. The ping goes through the stream itself, because a proxy may route other
  * requests to a different member.
+ *
+ * A response has no size limit. It can hold one revision with every key that it deletes, or 1,000
+ * revisions while the watch catches up. Rejecting a large response would not help, because etcd
+ * would send it again. The stream does not ask etcd for fragments either: the time that etcd needs
+ * to build them grows with the square of the number of changes, so a delete of 100,000 keys would
+ * stall the watch.
  */
 import type { EtcdLimits } from '../limits.js';
 import type { Outgoing, Received } from '../protobuf/messages.js';

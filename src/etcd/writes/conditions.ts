@@ -7,6 +7,9 @@
  * encoding of an expected value, or that a key set with `keepTtl` exists. If only an assumption
  * fails, the write is retried with the state that the failure branch returned. `allows` tells
  * whether a real guard holds.
+ *
+ * The failure branch returns the checked values however large they are. The caller needs them as
+ * they were at the moment of the check, and a compaction could remove them before a second request.
  */
 import { type Codec, codecs } from '../../api/codec.js';
 import { withoutBufferMarks } from '../../protocol/encoding/tags.js';

@@ -5,8 +5,9 @@
  * as a _successor_. It records the rank (the unique sort key) of the job that it replaces, and
  * takes over the id when that job stops running.
  *
- * Occasionally a third job takes the id in between, because its `add` did not check for a successor
- * (docs/internals/queue.md). That job is not replaced: it runs first, with all its attempts, and
+ * A third job can take the id in between. An `add` inside a transaction checks for a successor with
+ * an optional read (`api/optional-access.ts`), and the commit omits that check if it would
+ * otherwise be too large. The third job is not replaced: it runs first, with all its attempts, and
  * the successor waits for it.
  */
 import { isPending, type JobLocation } from './keys.js';

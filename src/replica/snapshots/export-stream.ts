@@ -2,6 +2,11 @@
  * The buffer between a node that is exporting a snapshot (a backup) and the reader that writes it
  * to a file. `SnapshotWriter` pushes pieces in with `write` and `finish`, and the reader pulls
  * fixed-size parts out with `read`.
+ *
+ * If the reader falls behind, for example because it writes to a slow disk, an idle node waits for
+ * it. A node that is applying writes buffers the snapshot instead, because its history has to keep
+ * every overwritten version of a key until the snapshot is finished. Under a memory limit, the node
+ * delays the clients' writes to keep that buffer small.
  */
 import { RaftError } from '../../base/errors.js';
 import type { SnapshotName } from '../../storage/storage.js';

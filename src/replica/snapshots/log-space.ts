@@ -5,6 +5,12 @@
  *
  *     1, 2, …  trimmed │ trailing entries, for followers that lag │ not in a snapshot yet
  *                                                           snapshotIndex
+ *
+ * A follower that is receiving a snapshot needs another one afterwards if clients write half of the
+ * log's capacity during the transfer. Such a follower catches up once the write rate drops.
+ *
+ * On disk, the default capacity grows with the snapshot. A large store can thus take snapshots less
+ * often, which keeps their cost per write the same as in a small store.
  */
 import type { ReplicaParts } from '../replica-options.js';
 import type { LogAmount } from './pace.js';

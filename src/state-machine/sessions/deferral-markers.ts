@@ -10,6 +10,10 @@
  *
  * The batch that follows a deferral is likely to be deferred again, so it always gets a marker. If
  * the process was killed before that marker was logged, a placeholder throws rather than guess.
+ *
+ * One case cannot be detected. Nothing in the log announces the first deferral of a burst, so if
+ * the process was killed before that marker was logged, a placeholder applies the whole batch,
+ * including the writes that were deferred and never acknowledged.
  */
 import { RaftError } from '../../base/errors.js';
 import { BatchReader } from '../../protocol/batch-reader.js';

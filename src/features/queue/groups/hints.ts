@@ -9,6 +9,10 @@
  * A hint is raised before its job is stored, or in the same transaction. That write also updates
  * the fence key, which every claim is conditional on, so no claim can commit after the job without
  * knowing the hint. Hints only ever go up, until `clear` deletes them.
+ *
+ * Inside a user's transaction, the write is optional (`api/optional-access.ts`), so that it cannot
+ * make the transaction fail. If it is dropped, the admission step raises the hint later, and until
+ * then a job with a lower priority may start first.
  */
 
 import { optionalRead, optionalWrite } from '../../../api/optional-access.js';

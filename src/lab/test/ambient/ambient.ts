@@ -13,7 +13,17 @@
  *   fail the run.
  *
  * Importing this module permanently installs the proxies for clocks and random functions.
- * docs/internals/virtual-time.md describes the mechanism and its limits.
+ *
+ * `@sinonjs/fake-timers` cannot do this job, because it has one clock for the whole thread, and
+ * cannot affect a timer function that a module has already saved.
+ *
+ * docs/lab/simulate.md lists the clocks and random sources that stay real. A simulation also
+ * differs from a real process in these ways:
+ *
+ * - A saved reference to one of node:test's fake timer functions stays fake.
+ * - A fake or spy that simulated code installs on a timer or clock function lasts only until the
+ *   simulator processes its next timer, message or node iteration.
+ * - An unhandled rejection does not fail the seed if the promise gets a handler later in the seed.
  */
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';

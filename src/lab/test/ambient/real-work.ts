@@ -5,6 +5,9 @@
  *
  * The async hook in `ambient.ts` passes new async resources to `RealWork`, which recognizes them by
  * their type and tracks them until they finish.
+ *
+ * Three kinds of real work are not detected: `crypto.subtle` operations on Node.js 24, a watch that
+ * was opened on a real store before the simulation, and a promise that non-simulated code settles.
  */
 import { createHook } from 'node:async_hooks';
 import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.js';
