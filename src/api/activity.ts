@@ -1,11 +1,12 @@
 /**
- * What `nesting.ts` knows about a running callback, and what other code may do with it. The queue
- * and the cache use these interfaces too, possibly from another copy of the package.
+ * Describes the application callbacks that `nesting.ts` tracks: those of a transaction, of
+ * `withLock` and of a cache's `getOrLoad`. The queue and the cache also use these interfaces to
+ * take part in a transaction, possibly from another copy of the package.
  */
 import type { Page, PageQuery } from './operation.js';
 import type { Lock } from './store.js';
 
-/** What a callback is for. */
+/** A running callback, tagged by the kind of call that it was passed to. */
 export type Activity =
   | { readonly kind: 'transaction'; readonly client: object; readonly run: RunningTransaction }
   /** `id` names both the store and the lock. */
@@ -24,7 +25,7 @@ export interface Load {
   hasUsedTransaction: boolean;
 }
 
-/** Implemented by `TransactionRun`. */
+/** The part of a `TransactionRun` (one attempt of a transaction) that other modules may use. */
 export interface RunningTransaction {
   readonly reads: ReadonlyMap<string, unknown>;
   readonly writes: ReadonlyMap<string, unknown>;
@@ -40,7 +41,7 @@ export interface RunningTransaction {
   shareKeys(): void;
 }
 
-/** Implemented by `PendingWork`. */
+/** Tracks a transaction's unfinished asynchronous calls. Implemented by `PendingWork`. */
 export interface TransactionWork {
   readonly reads: number;
   include<T>(call: () => Promise<T>): Promise<T>;
@@ -48,7 +49,10 @@ export interface TransactionWork {
   committed(): Promise<boolean>;
 }
 
-/** Implemented by `OutsideCalls`. */
+/**
+ * Orders a client's writes, and rejects those that a transaction's callback makes without its `tx`
+ * argument. Implemented by `OutsideCalls`.
+ */
 export interface WriteGate {
   readonly isIdle: boolean;
   findRun(): RunningTransaction | undefined;

@@ -115,7 +115,7 @@ export class BudgetShare {
     if (change > 0) this.#refresh();
   }
 
-  /** Refreshes the usage of other threads, and whether the budget is tight. */
+  /** Refreshes the usage of other threads, and checks whether the tight budget applies. */
   #refresh(): void {
     this.#otherBytes = this.#threads?.sum(this.#kind) ?? 0;
     const { bytes, heapBytes } = threadUsage[this.#kind];

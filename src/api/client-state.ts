@@ -1,6 +1,6 @@
 /**
- * The settings that an engine passes to `StoreMethods`, and the state that is built from them. All
- * handles of one client share that state.
+ * The state that all handles of one store client share, and the settings from which it is built.
+ * The _engine_ (balsa's own cluster or etcd) passes these settings to `StoreMethods`.
  */
 import type { Clock } from '../base/time/clock.js';
 import { Contention } from './contention.js';
@@ -32,7 +32,10 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly keysMax?: number;
   /** The store's `retry` option. Default false. */
   readonly retry?: boolean;
-  /** Identifies the store among those that this thread uses. Default: only its client does. */
+  /**
+   * Identifies the store among those that this thread uses. By default, each client is treated as a
+   * different store.
+   */
   readonly storeId?: string | undefined;
   /** Default: `engineLimits`. */
   readonly bounds?: EngineLimits;

@@ -1,6 +1,7 @@
 /**
- * The reads that one run of a transaction's callback made through the store instead of `tx`
- * (`outside-calls.ts`). If the run writes anything, its commit checks these reads like its own.
+ * Prevents lost updates when a transaction's callback reads through the store instead of `tx`
+ * (`outside-calls.ts`). Such reads _join_ the current run (attempt) of the callback: if the run
+ * writes anything, its commit checks them like the reads through `tx`.
  *
  * The store does not report at which revision it read a key. Each key is therefore recorded with a
  * revision that the store had already reached. If the key is unchanged from then until the commit,
@@ -24,8 +25,9 @@ interface JoinedRun {
 }
 
 /**
- * A read that was not traced to the callback may be somebody else's. Conflicts on such reads cause
- * reruns only within these limits, so that unrelated callers cannot make a transaction time out.
+ * A read that no stack trace links to the callback is only _presumed_ to be the callback's, and may
+ * come from unrelated code. Conflicts on such reads cause retries only within these limits, so that
+ * unrelated callers cannot make a transaction time out.
  */
 const presumption = { ms: 1_000, runs: 32 } as const;
 
@@ -72,7 +74,7 @@ export class JoinedReads {
     this.#presumed.add(key);
   }
 
-  /** Guards the part of a range that one page covers. */
+  /** Makes the commit check that the part of a range that this page covers is unchanged. */
   addPage(query: PageQuery, { revision, entries, hasMore, count }: Page): void {
     let { start, end } = query;
     const last = entries.at(-1);
@@ -128,7 +130,7 @@ export class JoinedReads {
     await Promise.all([...(this.#keys ?? []), ...presumed].map(add));
   }
 
-  /** Resolves to the state of a key at a revision, or to `undefined` if that is compacted. */
+  /** Resolves to the state of a key at a revision, or `undefined` if the revision is compacted. */
   async #observe(key: string, revision: number): Promise<Observation | undefined> {
     const { engine, call } = this.#owner;
     const latest = await observeLatest(engine, key, call);

@@ -1,7 +1,8 @@
 /**
  * Keeps a failed write from undoing a later one. A write that fails with the outcome `unknown` may
- * still be on its way, and could for example restore a session after a logout. `LateWrites` settles
- * each such write, which rules that out, and holds back later writes in the meantime.
+ * still be in flight, and could for example restore a session after a logout. `LateWrites` calls
+ * `error.settle()` for each such write, after which it can no longer be applied, and delays later
+ * writes in the meantime.
  *
  * Every store client has one `LateWrites`, which the adapters and the cache reach through
  * `lateWritesOf`. etcd can settle only writes that carry an idempotency key, and that key is too
@@ -31,7 +32,7 @@ export class LateWrites {
   /** The running attempt to settle the writes. Resolves to its timeout error, if it has one. */
   #round: Promise<unknown> | undefined;
 
-  /** Whether no failed write can still be applied. */
+  /** Whether all failed writes are settled, so that none of them can still be applied. */
   get isEmpty(): boolean {
     return this.#unsettled.size === 0;
   }
@@ -54,7 +55,7 @@ export class LateWrites {
     this.addSettle(() => error.settle());
   }
 
-  /** Starts to settle a write at once, because the next write may come from another client. */
+  /** Starts to settle a write immediately, because the next write may come from another client. */
   addSettle(settle: Settle): void {
     this.#unsettled.add(settle);
     void this.#settleAll();

@@ -1,6 +1,6 @@
 /**
- * Refuses a `lock` or `withLock` call that the callback of a `withLock` of the same name awaits,
- * because each would wait for the other forever. A call that the callback only starts in the
+ * Detects the deadlock that occurs when a `withLock` callback awaits a `lock` or `withLock` call
+ * for the same lock, and rejects the inner call. A call that the callback only starts in the
  * background is allowed, and gets the lock after the callback has finished.
  */
 import { optionError } from '../base/options/options.js';
@@ -49,7 +49,7 @@ export class NestedLocks {
     }
   }
 
-  /** Calls `acquire`, unless the caller would wait for itself. */
+  /** Calls `acquire`, unless the caller runs under the same lock and would therefore deadlock. */
   acquire(name: string, acquire: () => Promise<Lock>): Promise<Lock> {
     const isInUse = uses.size > 0 && typeof name === 'string' && uses.has(this.#idOf(name));
     return isInUse ? this.#acquireChecked(name, acquire) : acquire();

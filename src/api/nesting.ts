@@ -7,8 +7,9 @@
  * stack for those names. `AsyncLocalStorage` is not used because on Node.js 20 it slows down every
  * promise in the thread, and because background work that a callback starts would inherit it.
  *
- * A trace names only callbacks that made the call or are waiting for it, even if other code started
- * it. It can miss one: it ends at a timer, at an event and at a promise with several consumers.
+ * A trace lists the callbacks that made the call or are awaiting it, even if other code started the
+ * call. A trace can also miss a callback, because it ends at a timer, at an event and at a promise
+ * with several consumers.
  *
  * A stack trace costs more than a short transaction, so one is captured only if a callback could be
  * on the stack. Microtasks run in FIFO order, so a callback's continuations come after all
@@ -38,7 +39,7 @@ interface ThreadState {
   readonly collected: FinalizationRegistry<string>;
   /** Idle runners, kept for reuse because a function with a new name is slow to create. */
   readonly spare: Runner[];
-  /** The gate of each client, by `store.info().client`. */
+  /** The `WriteGate` of each client, by `store.info().client`. */
   readonly clients: WeakMap<object, WriteGate>;
   names: number;
   /** The number of loads that have begun. */

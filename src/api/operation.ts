@@ -104,10 +104,13 @@ export interface Page {
    */
   readonly count: number;
   /**
-   * When the revision was the latest, on the store's clock. etcd deletes expired keys late, so the
-   * call's later pages need this time to omit the keys that had expired by then.
+   * The time at which the revision was the latest, on the store's clock. etcd deletes expired keys
+   * late, so the call's later pages need this time to omit the keys that had expired by then.
    */
   readonly latestAtMs?: number;
-  /** Whether the page omits such a key, and a newer revision no longer has it. Default false. */
+  /**
+   * Whether the page omits an expired key that has since been deleted, so that the caller should
+   * read again at a newer revision. Default false.
+   */
   readonly isOutdated?: boolean;
 }

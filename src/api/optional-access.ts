@@ -1,7 +1,7 @@
 /**
  * Internal markers with which a feature tells the store that part of a call is optional. The job
  * queue uses them for its own keys inside an application's transaction, so that those keys never
- * push the transaction over its size limits. The cache uses two to make its scans cheaper.
+ * push the transaction over its size limits. The cache uses two others to make its scans cheaper.
  */
 import type { StoreEntry } from './store.js';
 

@@ -5,15 +5,16 @@
  *
  * - A read returns the committed data as usual, and _joins_ the transaction: the commit checks that
  *   the data is unchanged (`joined-reads.ts`).
- * - A write is refused, because a rerun would repeat it and a failure would not undo it. The
+ * - A write is rejected, because a rerun would repeat it and a failure would not undo it. The
  *   exception is a background write, which the callback does not await, to a key that the
  *   transaction has not used.
  *
- * Inside `withLock`, a write that the callback awaits is fenced, like a write through `locked`.
+ * Inside `withLock`, a write that the callback awaits is _fenced_: like a write through `locked`,
+ * it succeeds only while the lock is held.
  *
- * It takes a stack trace to tell such a call from a concurrent one (`nesting.ts`), and a trace costs
- * as much as twenty reads. Traces are therefore rationed, and a trace can miss the callback anyway.
- * Two rules that are exempt from the ration prevent lost updates:
+ * It takes a stack trace to tell such a call from a concurrent one (`nesting.ts`), and a trace
+ * costs as much as twenty reads. Traces are therefore rate-limited, and a trace can miss the
+ * callback anyway. Two rules that are exempt from the rate limit prevent lost updates:
  *
  * - All keys that are read while a callback is running are recorded, whoever reads them. If the
  *   transaction sets or deletes one of them without a read through `tx`, that read joins it too.
@@ -39,7 +40,7 @@ export interface OutsideParts {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly keyLocks: KeyLocks;
   readonly operationsMax: number;
-  /** Whether a write costs so much more than a trace that no ration is needed to fence it. */
+  /** Whether writes cost so much more than traces that fencing is exempt from the rate limit. */
   readonly isRemote: boolean;
   readonly knownRevision: () => number;
 }
@@ -52,14 +53,17 @@ export interface OutsideWrite<Call> {
 }
 
 /**
- * The ration of stack traces: up to `burst` at once, and `perMs` on average. A trace that finds a
- * callback raises the ration to `afterFind`, because that program is likely to do the same again.
- * Fencing slows a burst of writes, so it waits `fencePauseMs` for a refill. A holder that loses its
- * lock by freezing has waited longer than that.
+ * The rate limit for stack traces, a token bucket of size `burst` that refills at `perMs`. A trace
+ * that finds a transaction's callback raises the balance to `afterFind`, because the application is
+ * likely to make more such calls.
+ *
+ * Fencing would slow down a long burst of writes, so once the bucket is empty it pauses for
+ * `fencePauseMs`. A `withLock` callback that was frozen long enough to lose its lock has outlasted
+ * that pause.
  */
 const traces = { burst: 256, perMs: 4, afterFind: 65_536, fencePauseMs: 250 } as const;
 
-/** The number of keys in each of the two generations of recorded reads. */
+/** Reads are recorded in two generations (`#recent` and `#older`) of at most this many keys. */
 const generationKeys = 32_768;
 
 /** The queue and the cache handle transactions themselves (`features/shared/transactions.ts`). */
@@ -74,7 +78,7 @@ export class OutsideCalls implements WriteGate {
   readonly #parts: OutsideParts;
   #traces: number = traces.burst;
   #refilledMs = 0;
-  /** The number of runs that have begun. */
+  /** The number of runs (attempts of a transaction's callback) that have begun. */
   #runs = 0;
   /** The number of runs that have begun and not ended. */
   #open = 0;
@@ -134,7 +138,7 @@ export class OutsideCalls implements WriteGate {
     return this.#parts.knownRevision();
   }
 
-  /** Returns the run whose callback made the current call. This trace is not rationed. */
+  /** Returns the run whose callback made the current call. This trace is not rate-limited. */
   findRun(): RunningTransaction | undefined {
     if (!this.nesting.mayBeInside) return undefined;
     return enclosing().find((one) => this.#isOwn(one))?.run;
@@ -172,20 +176,23 @@ export class OutsideCalls implements WriteGate {
     if (names.length > 0 && this.#mayTrace()) this.#join(names);
   }
 
-  /** Called when a page of a range has arrived. It took a request, so the trace is not rationed. */
+  /**
+   * Called when a page of a range has arrived. The trace is not rate-limited, because the page
+   * already cost a request.
+   */
   readPage(query: PageQuery, page: Page): void {
     if (!this.nesting.mayBeInside || featureKey.test(nameOf(query.start) ?? '')) return;
     this.#runIn(enclosing())?.joined.addPage(query, page);
   }
 
-  /** Whether `write` might delay, fence or refuse a write to this key. */
+  /** Whether `write` might delay, fence or reject a write to this key. */
   mayHold(key: Key): boolean {
     if (this.#held > 0 || this.#mayFence()) return true;
     if (!this.nesting.mayBeInside) return false;
     return this.#mayTrace() || this.#parts.keyLocks.byKey.has(nameOf(key) ?? '');
   }
 
-  /** Calls `send` for a write of the store, unless the write has to be refused. */
+  /** Calls `send` for a write of the store, unless the write has to be rejected. */
   write<Call extends WriteCall, T>(
     write: OutsideWrite<Call>,
     send: (call: Call) => Promise<T>,
@@ -258,7 +265,7 @@ export class OutsideCalls implements WriteGate {
     void inMicrotask(() => inMicrotask(forget));
   }
 
-  /** Whether the ration has a trace left. An empty one is refilled if `pauseMs` have passed. */
+  /** Whether the rate limit allows a trace. An empty bucket is refilled after `pauseMs`. */
   #hasTraces(pauseMs = 0): boolean {
     if (this.#traces === 0) this.#refill(pauseMs);
     return this.#traces > 0;
@@ -297,7 +304,10 @@ export class OutsideCalls implements WriteGate {
     );
   }
 
-  /** What a `load` function does is the cache's business, and no part of a transaction. */
+  /**
+   * Returns the innermost transaction among the callbacks, unless a cache's `load` function is
+   * nested inside it. The calls of a `load` function are not part of the transaction.
+   */
   #runIn(activities: readonly Activity[]): RunningTransaction | undefined {
     const found = activities.find((one) => one.kind === 'load' || this.#isOwn(one));
     return found?.kind === 'transaction' ? found.run : undefined;
@@ -328,7 +338,10 @@ function hasUsed({ reads, writes, joined }: RunningTransaction, key: string): bo
   return reads.has(key) || writes.has(key) || joined.has(key);
 }
 
-/** Whether an operation counts as a check. On etcd, so does a write that depends on its key. */
+/**
+ * Whether an operation counts toward the limit on checks. On etcd, so does a write that depends on
+ * the current state of its key.
+ */
 function isGuard(one: StoreOperation, { isRemote }: OutsideParts): boolean {
   if (one.kind === 'set') return isRemote && one.keepTtl === true;
   return one.kind === 'increment' ? isRemote : one.kind !== 'delete';

@@ -21,7 +21,7 @@ import type { Key, StoreInfo } from './store.js';
 import type { WorkDelays } from './transaction-work.js';
 import type { WriteLimits } from './write-limits.js';
 
-/** What a run needs from its store. */
+/** What a run (one attempt of a transaction's callback) needs from its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly info: StoreInfo;
   readonly bounds: EngineLimits;

@@ -1,7 +1,8 @@
 /**
- * How a finished run of a transaction uses its client's in-memory key locks (`key-locks.ts`). The
- * run locks the keys that it writes, publishes the values that it has seen to the waiting
- * transactions, and learns from theirs whether its commit is certain to fail.
+ * Reduces conflicts among the transactions of one client, using its in-memory key locks
+ * (`key-locks.ts`). When a run (attempt) of a callback has finished, it locks the keys that it
+ * writes and passes the values that it has seen to the waiting transactions. The values that other
+ * transactions have passed on show whether its commit is certain to fail.
  */
 import type { Codec } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';

@@ -255,7 +255,7 @@ export class TransactionRun implements Transaction {
     this.#optional.add(name);
   }
 
-  /** Whether all that the callback has seen through `tx` is committed and still current. */
+  /** Whether everything that the callback has read through `tx` is committed and still current. */
   async isCurrent(): Promise<boolean> {
     if (this.writes.size > 0 || this.ranges.length > 0) return false;
     const isSame = async ([name, { revision }]: [string, Observation]): Promise<boolean> =>
@@ -263,7 +263,7 @@ export class TransactionRun implements Transaction {
     return (await Promise.all(Array.from(this.reads, isSame))).every(Boolean);
   }
 
-  /** Gives up the key locks before a wait for work that might need them. */
+  /** Releases the key locks before waiting for other work that might need them. */
   shareKeys(): void {
     this.#locker.shareAll();
   }
@@ -291,7 +291,10 @@ export class TransactionRun implements Transaction {
     this.reader.release();
   }
 
-  /** Stops counting the writes as outstanding. If they are sent, the engine counts them itself. */
+  /**
+   * Stops counting the writes toward the limit on in-flight bytes. If they are sent, the engine
+   * counts them again.
+   */
   release(): void {
     this.#engine.outstanding.count(-this.#bytes);
     this.#bytes = 0;

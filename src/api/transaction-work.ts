@@ -16,7 +16,7 @@ const quietMicrotasks = 16;
 /** How many microtasks it takes the retry loop to learn that the callback has returned. */
 const returnMicrotasks = 2;
 
-/** How many of a run's reads are traced in search of a cache's `load` function. */
+/** The number of stack traces per run that may fail to find a cache's `load` function. */
 const loadTraces = 16;
 
 /** The waits that the concurrent runs of one client share. */
@@ -33,7 +33,7 @@ export class PendingWork {
   /** Whether the run is over, so that `tx` can no longer be used. */
   isFinished = false;
   #pending = 0;
-  /** Whether there has been anything but one read after the other. */
+  /** Whether the callback has had concurrent reads, or has made a call that takes `{ tx }`. */
   #hasOverlapped = false;
   #isSettling = false;
   #wake: (() => void) | undefined;
@@ -51,16 +51,18 @@ export class PendingWork {
   }
 
   /**
-   * Called when the callback has returned. `settle` would double the cost of a _lookup_, a callback
-   * that returns a value and writes nothing, so it is skipped if that has evidently awaited its reads.
+   * Whether `settle` must be called now that the callback has returned. It would double the cost of
+   * a _lookup_, a callback that returns a value and writes nothing, so it is skipped for a lookup
+   * that has awaited each of its reads in turn.
    */
   needsSettling({ isLookup }: { readonly isLookup: boolean }): boolean {
     return this.#pending > 0 || this.#hasOverlapped || (this.reads > 0 && !isLookup);
   }
 
   /**
-   * Called before a read through `tx`. Marks the cache loads that make the read, so that their
-   * results are not cached. A load that encloses the whole transaction is unaffected.
+   * Called before a read through `tx`. If a cache's `load` function makes the read, marks that load
+   * so that its result, which may depend on uncommitted data, is not cached. A load that encloses
+   * the whole transaction is unaffected.
    */
   markLoads(): void {
     this.reads += 1;
@@ -71,9 +73,10 @@ export class PendingWork {
   }
 
   /**
-   * Waits for a read through `tx`. Even a read from memory takes a few microtasks, so that it is
-   * still pending if the callback returns without awaiting it. By then, `enclosing` can also see
-   * through an async function that has returned the reader's promise.
+   * Waits for a read through `tx`. Even a read from memory is delayed by a few microtasks, so that
+   * it is still pending if the callback returns without awaiting it. The delay also gives an async
+   * function that returned the reader's promise time to subscribe to it, which `enclosing` needs to
+   * find the callback.
    */
   async read<T>(reading: Promise<T> | T): Promise<T> {
     this.#begin();

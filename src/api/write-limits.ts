@@ -27,7 +27,7 @@ export interface WriteLimits extends SizeLimits {
   readonly codec: Codec;
   /** The maximum number of checks in one atomic write, and also the maximum number of writes. */
   readonly operationsMax: number;
-  /** Follows that limit in an error message, if it needs an explanation. */
+  /** An explanation that error messages append to `operationsMax`, if that limit needs one. */
   readonly countReason?: string | undefined;
   /** Counts the bytes of this client's in-flight writes. */
   readonly outstanding: OutstandingBytes;

@@ -282,8 +282,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
   // ── writes ──
 
   /**
-   * Sets a key. This is the only write with a fast path: without options, it is encoded
-   * directly into its batch, unless `OutsideCalls` may have to delay, fence or refuse it.
+   * Sets a key. This is the only write with a fast path: without options, it is encoded directly
+   * into its batch, unless `OutsideCalls` may have to delay, fence or reject it.
    */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
     const { writes } = this.#core;
@@ -413,8 +413,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   /**
-   * Releases this handle's leases and locks. Called when a shared store took this process for dead
-   * and has already scheduled them to expire.
+   * Releases this handle's leases and locks. Called when a shared store has concluded that this
+   * process died, and has already scheduled them to expire.
    */
   releaseHoldings(): Promise<void> {
     return this.#holdings.close(presumedDead);

@@ -30,8 +30,8 @@ export class MachineClients {
   }
 
   /**
-   * Returns the client of the named machine. The empty name stands for the cluster's `stateMachine`
-   * option. Throws `RAFT_WRONG_MACHINE` if there is no such machine.
+   * Returns the client of the named machine. The empty name selects the machine in the cluster's
+   * `stateMachine` option. Throws `RAFT_WRONG_MACHINE` if there is no such machine.
    */
   get(name: string): MachineClient {
     const { machines } = this.#parts.core;

@@ -59,7 +59,7 @@ interface Turn {
   followers: Turn[] | undefined;
   /**
    * Starts the waiting call. Cleared if the call times out or is aborted, but the turn stays in the
-   * graph so that its neighbours keep their order.
+   * graph so that its neighbors keep their order.
    */
   begin: (() => void) | undefined;
   /** The result of the turn that released this one last, which is passed to this turn's task. */

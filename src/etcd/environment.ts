@@ -20,7 +20,7 @@ export interface EtcdEnvironment {
   /** Returns the wall clock time minus the time of `clock`. */
   readonly wallOffsetMs: () => number;
   readonly limits: EtcdLimits;
-  /** Tells apart simulated etcds that have the same addresses. */
+  /** Distinguishes simulated etcd clusters that have the same addresses. */
   readonly network?: number;
   /** The newest revision that this thread's stores have seen of each etcd, by its addresses. */
   readonly seen: Map<string, NewestRevision>;

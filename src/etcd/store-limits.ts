@@ -1,6 +1,6 @@
 /**
  * The limits that a store on etcd puts on the arguments of its methods. `simulate` applies the same
- * limits to a program that targets etcd.
+ * limits to an application that targets etcd.
  */
 import { type KeyOptions, keyBytes } from '../api/key-range.js';
 import type { Key } from '../api/store.js';

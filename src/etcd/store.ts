@@ -272,8 +272,9 @@ export class EtcdStore extends StoreMethods {
   }
 
   /**
-   * Returns a lower bound on a lease's remaining time, for `store.ttl`. Unless the lease's id holds
-   * its expiry time, this is in whole seconds, and already 0 during the lease's last second.
+   * Returns a lower bound on a lease's remaining time, for `store.ttl`. Unless the lease id encodes
+   * the expiry time, the result is rounded down to whole seconds, so it is 0 during the lease's
+   * last second.
    */
   protected override async timeLeft(leaseId: api.LeaseId, call: CheckedCall): Promise<number> {
     const window = windowOf(leaseId);

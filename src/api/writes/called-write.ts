@@ -10,8 +10,8 @@ export interface CalledWrite extends Write {
   /** The idempotency state of the call, if `once` is an idempotency key. */
   readonly use: IdempotentCall | undefined;
   /**
-   * Whether this is a transaction's commit, which can do without the current values if a check
-   * fails. Default false.
+   * Whether this is a transaction's commit, whose result need not include the current values if a
+   * check fails. Default false.
    */
   readonly isOfTransaction?: boolean | undefined;
 }

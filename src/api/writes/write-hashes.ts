@@ -3,8 +3,8 @@
  * that reuses the key. Stored records contain these hashes, so their inputs must never change.
  *
  * Most calls are retried with the same arguments. The retry of an atomic write is different: the
- * caller reads its keys again, and so arrives at new checks and at values that are derived from
- * them. An atomic write therefore has three hashes in one field, `parts`:
+ * caller reads its keys again, so the checked revisions and the computed values may have changed.
+ * An atomic write therefore has three hashes in one field, `parts`:
  *
  *     | outline: the written keys, their operations and amounts | checks | everything |
  *
@@ -34,7 +34,7 @@ export function hashesOfWrite(write: EncodedWrite): ArgumentHashes {
   if (write.method !== 'atomic') return { print: argumentsHashOf(argumentsOf(write)) };
   const hashOf = (operations: readonly StoreOperation[]): Uint8Array =>
     argumentsHashOf(argumentsOf({ ...write, operations }));
-  // The order in which the caller has added the operations has no effect.
+  // Sort by key, so that the hashes don't depend on the order in which operations were added.
   const sorted = write.operations.toSorted((a, b) => Buffer.compare(keyOf(a), keyOf(b)));
   const outline = sorted
     .filter(({ kind }) => kind !== 'check')

@@ -13,8 +13,8 @@ import type { Batch } from './batch.js';
 /** Smaller buffers are not pooled, because Node.js allocates them from its own slab. */
 const leastBytes = 2 ** 12;
 /**
- * A batch that fills no more than this fraction of its buffer is copied into a buffer of its own
- * size.
+ * A batch that fills no more than this fraction of its buffer is copied into a buffer that matches
+ * its size.
  */
 const movedShare = 3 / 4;
 
@@ -58,8 +58,8 @@ export class BatchPool {
   }
 
   /**
-   * Copies a batch into a smaller buffer if its current one is too large for its content. This
-   * saves memory when thousands of batches are waiting.
+   * Copies a batch into a smaller buffer if it fills too little of its current one. This saves
+   * memory when thousands of batches are waiting.
    */
   shrinkToFit(batch: Batch): void {
     const { memory, byteLength } = batch;

@@ -244,8 +244,8 @@ export class BatchDelivery {
   /** The preceding batch in the same session. */
   previous: Batch | undefined;
   /**
-   * The batch failed but may have been applied. The nodes keep its response for as long as they
-   * can, so that `error.settle()` can retrieve it.
+   * Whether the batch failed but may have been applied. The nodes then keep its response for as
+   * long as they can, so that `error.settle()` can retrieve it.
    */
   isInDoubt = false;
 
@@ -276,8 +276,8 @@ export class BatchDelivery {
   /** Counts the attempts that may have had an effect, or may still have one. */
   readonly doubts: Attempts = new Attempts();
   /**
-   * An attempt was routed through the fault-injecting network, which may deliver a duplicate of it
-   * even after a node has rejected it.
+   * Whether an attempt was routed through the fault-injecting network, which may deliver a
+   * duplicate of it even after a node has rejected it.
    */
   isDetoured = false;
   lastFailure: AttemptFailure | undefined;

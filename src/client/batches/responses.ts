@@ -73,8 +73,8 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
     if (reader.next()) batch.resolves[0]?.(responsesOf(reader));
     return true;
   }
-  // The caller chose the serial number, and the response is to something else that used it: an
-  // `error.settle()` that gave the write up, or a different write.
+  // The caller chose the serial number, and the response belongs to another request that used the
+  // same number: a different write, or an `error.settle()` that cancelled this one.
   if (reader.count !== batch.commands && batch.options.serial !== undefined) {
     reader.next();
     batch.rejects[0]?.(reader.outcome === outcome.claimed ? abandonedBySettle() : serialReused());
@@ -232,8 +232,8 @@ function settle(
 export function mismatchedEntry({ bytes }: DecodedResponse, codec: Codec): StoreEntry | undefined {
   const [entry] = entriesOf(bytes, codec);
   if (entry === undefined || entry.value !== undefined) return entry;
-  // The node left the value out, which a host of release 0.7.0 or earlier does when many
-  // conditions on large values fail in one batch.
+  // The node omitted the value. A host that runs 0.7.0 or earlier does that when many conditions on
+  // large values fail in one batch.
   const message =
     `The key '${entry.key}' was not changed because the write's condition failed, and its current ` +
     'value did not fit into the response. Make fewer concurrent calls.';

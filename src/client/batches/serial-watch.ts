@@ -1,6 +1,7 @@
 /**
- * Tells a caller under which client id and serial number its write is sent. The pair identifies the
- * write in the Raft log, even before it is committed, so that the dashboard can highlight it.
+ * Reports to a caller the client id and serial number with which its write is sent. The pair
+ * identifies the write in the Raft log, even before it is committed, so that the dashboard can
+ * highlight it.
  *
  * The write is recognized by its abort signal, because only calls with the same signal share a
  * batch.

@@ -9,7 +9,7 @@ import { inMicrotask } from '../../base/runtime/promises.js';
 interface HoldingParts {
   /** Asks the nodes to release the lease or lock. */
   readonly release: () => Promise<unknown>;
-  /** Called when `close` is what ends the holding, before `release`. */
+  /** Called before `release`, if the holding is ended by `close` rather than lost. */
   readonly onClose: () => void;
   /** Called once, when the holding is closed or lost and the thread stops relying on it. */
   readonly onEnd: () => void;

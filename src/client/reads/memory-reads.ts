@@ -244,10 +244,10 @@ export class MemoryReads {
   }
 
   /**
-   * Returns the current revision if shared memory proves what it is. A node that has reached this
-   * revision can then serve a read of `past` without ReadIndex. Returns `undefined` while any key
-   * is due, because the read is sent as `stale`, and stale reads do not wait for such a key's
-   * deletion.
+   * Returns the current revision, if the leader's shared memory can be read linearizably. The
+   * caller can then send its read of `past` as `stale`, which skips ReadIndex, because any node
+   * that has reached this revision is recent enough. Returns `undefined` while any key is due,
+   * because stale reads do not wait for such a key's deletion.
    */
   provenRevision(past: number): number | undefined {
     const reader = this.#reader;

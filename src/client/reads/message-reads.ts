@@ -183,7 +183,7 @@ export class MessageReads {
   }
 
   /**
-   * Sends a read of `revision`. If shared memory proves what the current revision is, a
+   * Sends a read of `revision`. If the current revision can be read from shared memory, a
    * linearizable read is sent as `stale` to skip ReadIndex, because any state from that revision on
    * is recent enough. If the response turns out to be older, it is discarded and the read is sent
    * again as linearizable.

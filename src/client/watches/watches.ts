@@ -262,7 +262,7 @@ export class ClientWatches implements Background {
   }
 
   #countAwaited(change: 1 | -1): void {
-    // A client with its own tick scheduler is simulated, and has no thread of its own.
+    // A client with its own tick scheduler is simulated, and has no dedicated thread to keep alive.
     if (this.#parts.setup.whenTickEnds !== undefined) return;
     this.#awaitedCount += change;
     if (this.#awaitedCount === 0) this.#releaseThread?.();

@@ -9,8 +9,9 @@
  *
  *     | 0 | 15 bits, all 1 | 01 | 40 bits: ms from the window's start to 2058 | 2: width | 4: serial |
  *
- * The earlier the window, the higher the id, and practically all other ids are lower still. One
- * comparison in a transaction can therefore require that a key is not due (`firstDueId`).
+ * An earlier window has a higher id, and practically all ids without a window are lower than those
+ * with one. One comparison in a transaction can therefore require that a key is not due
+ * (`firstDueId`).
  *
  * etcd builds its own ids from 15 bits of the member id and 40 bits of the member's start time.
  * Those 40 bits don't begin with 01 from April 2022 to 2048, so the ids can't be confused.
@@ -27,7 +28,10 @@ export interface ExpiryWindow {
 export const widthsMs: readonly [number, ...number[]] = [4, 16, 64, 256];
 /** A window is at most this fraction of a TTL, unless it is at most `busyWidthMsMin` wide. */
 const widthPart = 1 / 15;
-/** With narrower windows, four busy stores would grant leases faster than etcd expires them. */
+/**
+ * The minimum width under load. With narrower windows, four busy stores would grant leases faster
+ * than etcd expires them.
+ */
 const busyWidthMsMin = 16;
 
 const firstMs = 1_704_067_200_000; // 2024-01-01

@@ -2,9 +2,11 @@
  * Makes the calls of the etcd-backed store treat a key as missing once its TTL has run out. etcd
  * itself deletes the key up to seconds later, or much later after a restart or an election.
  *
- * A call that meets a due key (`expiry-window.ts`) waits for the end of the key's window, so that
- * the key expires neither early nor late. It then revokes the key's lease, as etcd is about to. The
- * expiry thus gets a revision before anyone has observed it, and no late write can undo it.
+ * A key's lease id encodes a short _window_ of time in which the key expires (`expiry-window.ts`).
+ * The key is _due_ once that window has begun. A call that finds a due key waits for the end of the
+ * window, so that the key expires neither early nor late. It then revokes the key's lease, as etcd
+ * would soon do itself. The deletion thus gets a revision before anyone has observed it, and no
+ * late write can undo it.
  *
  * If etcd still has a lot of time on the lease, then either etcd has restarted the lease or this
  * machine's clock is wrong. A wrong clock must not destroy data, so the lease stays. A read then
@@ -49,7 +51,7 @@ export interface ReadKeys {
 export interface ExpiryCall {
   /** Returns the call's options with its remaining timeout. */
   readonly remaining: () => CheckedCall;
-  /** The time on the store's monotonic clock at which the call judges which keys are due. */
+  /** The time on the store's monotonic clock that decides which keys are due for this call. */
   readonly atMs: number;
   /** Whether the call must work without a leader. Such a call changes nothing. Default false. */
   readonly isStale?: boolean;
@@ -61,7 +63,7 @@ export class Expiry {
   hasDeleted = false;
   readonly #connection: Connection;
   readonly #call: ExpiryCall;
-  /** For each due lease that the call has met, whether it is gone. */
+  /** For each due lease that the call has found, whether it is gone. */
   #leases: Map<LeaseId, Promise<boolean>> | undefined;
   #knownWallMs: number | undefined;
 
@@ -81,7 +83,7 @@ export class Expiry {
     return window !== undefined && window.fromMs <= this.#wallMs;
   }
 
-  /** Whether a page needs a closer look, because it has a due key or lacks the leases. */
+  /** Whether a page has a due key, or might have one because etcd omitted the lease ids. */
   mayHaveDue(page: ReadKeys): boolean {
     return this.#lacksLeases(page) || page.kvs.some((kv) => this.isDue(kv));
   }
@@ -198,7 +200,8 @@ export class Expiry {
       await this.#connection.call('leaseRevoke', { id }, remaining());
       return true;
     } catch (error) {
-      // A user who may only read, or an etcd that accepts no writes, must still be able to read.
+      // Ignore permission and corruption errors, because reads must still work for a read-only user
+      // and on an etcd that accepts no writes.
       const name = etcdErrorIn(error);
       if (name !== 'leaseNotFound' && name !== 'denied' && name !== 'corrupt') throw error;
       return name === 'leaseNotFound';

@@ -1,14 +1,14 @@
 /**
  * Implements the `ttlMs` option of writes on etcd, where a key can expire only through a lease.
- * etcd expires at most 1,000 leases per second, so keys that expire at about the same time share
- * one. Its id holds the window in which they expire (`expiry-window.ts`).
+ * etcd expires at most 1,000 leases per second, so keys that expire at about the same time share a
+ * lease. The lease id encodes the time window in which they expire (`expiry-window.ts`).
  *
  *     key a    |--------------------------|
  *     key b      |--------------------------|
  *     window                              |----|
  *     lease     |----------------------------------------|     whole seconds
  *
- * A key's TTL runs from the moment at which its write takes the lease.
+ * A key's TTL starts when its write obtains the lease.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
@@ -109,8 +109,9 @@ export class TtlLeases {
   }
 
   /**
-   * Asks etcd for the lease. Resolves to false if all ids that it tried are in use. Such a lease
-   * can't be shared, because the store that granted it revokes it when it finds it empty.
+   * Asks etcd for the lease. Resolves to false if all ids that it tried are in use. An existing
+   * lease with the same id can't be reused, because the store that granted it may revoke it as
+   * empty.
    */
   async #grant(lease: TtlLease, ttlMs: number, remaining: () => CheckedCall): Promise<boolean> {
     for (let tries = 0; tries < 4; tries += 1) {

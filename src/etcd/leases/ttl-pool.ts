@@ -89,7 +89,7 @@ export class TtlPool {
     const fits = (lease: TtlLease): boolean =>
       lease.window.fromMs <= expiryMs &&
       expiryMs <= lease.window.toMs &&
-      // If the wall clock was set back, the window fits although the lease ends too soon.
+      // If the wall clock was set back, the window can match although the lease ends too soon.
       lease.endMs >= nowMs + ttlMs &&
       nowMs <= lease.sharedUntilMs &&
       lease.keys < this.#limits.leaseKeysMax;

@@ -1,6 +1,7 @@
 /**
- * The two requests from which a plan builds a write: reading a page, and committing a list of
- * operations. `EtcdStore` sends them to etcd. In `simulate`, they go to simulated nodes instead.
+ * The two requests that a _plan_ (the reads and commits that implement one write on etcd) can make:
+ * reading a page, and committing a list of operations. `EtcdStore` sends them to etcd. In
+ * `simulate`, they go to simulated nodes instead.
  */
 import type { CheckedCall, Reserve } from '../../api/call-options.js';
 import type { Common } from '../../api/client-state.js';

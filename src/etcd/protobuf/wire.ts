@@ -97,9 +97,7 @@ function fieldSpecsOf(message: MessageName): readonly FieldSpec[] {
   return specs;
 }
 
-/**
- * The protobuf wire types: `varintType` is a varint, and `lengthDelimitedType` is length-delimited.
- */
+/** The protobuf wire types that this encoder uses. */
 const varintType = 0;
 const lengthDelimitedType = 2;
 

@@ -59,8 +59,9 @@ export class PageReader {
   async #read(query: PageQuery, call: PageCall): Promise<Page> {
     const connection = this.#connection;
     const isLatest = query.revision === 0;
-    // A transaction runs again if a later page has an expired key. The time for that must not
-    // advance from run to run, or a steady stream of expiries would keep it from finishing.
+    // A transaction is retried if one of its later pages has an expired key. All its runs judge
+    // expiry by the transaction's start time, because otherwise a steady stream of expiring keys
+    // would keep it from finishing.
     const atMs = isLatest
       ? (query.latestAtMs ?? connection.clock.nowMs())
       : (call.beganMs ?? query.latestAtMs);
@@ -98,7 +99,8 @@ export class PageReader {
     const fittingEntries = Math.max(2, Math.ceil(limits.pageBytesMax / this.#entryBytes));
     const fitting = what === 'entries' ? fittingEntries : limits.pageKeys;
     const span = space.span(query);
-    // For one key, its value is the cheapest way to get a lease that etcd would omit.
+    // etcd 3.7 omits lease ids from a keys-only read. For a single key, reading the value too is
+    // the cheapest way to get its lease id.
     const needsLease = query.needsLease || (isOneKey(span) && !this.#connection.listsLeases);
     const request = {
       key: span.key,

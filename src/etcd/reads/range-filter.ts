@@ -22,7 +22,7 @@ type Response = Received<'RangeResponse'>;
 
 export interface Filter {
   readonly hidesLocks: boolean;
-  /** Undefined for a read of a past revision, which returns the keys that etcd had then. */
+  /** Undefined for a read of a past revision, which returns all keys that existed then. */
   readonly expiry: Expiry | undefined;
   /** Makes the additional reads that identify lock keys. */
   readonly read: RangeReader;

@@ -48,8 +48,8 @@ export interface WatchView {
  */
 const batchRevisions = 1_000;
 /**
- * A read is taken to show etcd's revision at the time of the `watch` call only if it is sent within
- * `sendDelayMsMax` and its response arrives within `responseMsMax`.
+ * A read counts as showing etcd's revision at the time of the `watch` call only if it is sent
+ * within `sendDelayMsMax` and its response arrives within `responseMsMax`.
  */
 const sendDelayMsMax = 15;
 const responseMsMax = 100;
@@ -92,7 +92,8 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     const { timeline } = connection.restores;
     this.#timeline = timeline;
     this.#next = (since ?? timeline.revision) + 1;
-    // Such a revision can only have come from a history that etcd lost in a restore.
+    // `since` is newer than anything in the current history, but was reached before etcd was
+    // restored from a backup, so it belongs to the lost history.
     if (since && since > timeline.revision && since <= timeline.lostRevision) {
       throw restoredError(timeline.revision);
     }

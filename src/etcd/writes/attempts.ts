@@ -14,7 +14,7 @@ export class WriteAttempts {
   /** Whether it is safe to retry while an earlier attempt is in doubt. */
   isRepeatable = false;
   /**
-   * Whether the write continues after one of its leases has expired, in which case it must first
+   * Whether the write is retried after one of its leases has expired, in which case it must first
    * find out whether an earlier attempt was applied.
    */
   outlastsLeases = false;

@@ -84,7 +84,10 @@ export class Conditions {
     return this.#exists.get(nameOf(key)) === true;
   }
 
-  /** Whether the failure branch, which found these keys, shows which lease a key has, if any. */
+  /**
+   * Whether the result of the failure branch (`found`) shows that a key is missing, or which lease
+   * it has.
+   */
   reveals(key: Uint8Array, found: Found): boolean {
     const read = this.#reads.get(nameOf(key));
     return read !== undefined && (!read.keysOnly || !found.has(nameOf(key)));

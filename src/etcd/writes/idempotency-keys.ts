@@ -12,7 +12,8 @@
  *
  * The keys are pooled and reused, and all of them are attached to one lease. When the lease expires
  * they are deleted, and writes still in flight fail because the lease is gone.
- * `idempotency-key-use.ts` determines the outcome of a write in doubt, and frees its key.
+ * `idempotency-key-use.ts` determines the outcome of a write that got no response, and frees its
+ * key.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { LateWrites } from '../../api/late-writes.js';
@@ -59,7 +60,10 @@ export class IdempotencyKeys {
   readonly #space: KeySpace;
   /** Whether the writes to an etcd key need an idempotency key. */
   readonly #isNeeded: (key: Uint8Array) => boolean;
-  /** Whether every write needs one, so that a write without room for it must fail. */
+  /**
+   * Whether every write needs an idempotency key, so that a write that is too large to include one
+   * must fail.
+   */
   readonly isRequired: boolean;
   readonly #late = new LateWrites();
   #session: IdempotencySession | undefined;
@@ -77,12 +81,15 @@ export class IdempotencyKeys {
     this.isRequired = needs === 'all';
   }
 
-  /** Whether a put of this etcd key can be sent at once and without an idempotency key. */
+  /** Whether a put of this etcd key can be sent immediately and without an idempotency key. */
   isPlain(key: Uint8Array): boolean {
     return this.#late.isEmpty && !this.#isNeeded(key);
   }
 
-  /** Whether a transaction needs an idempotency key, and has room for it or must have. */
+  /**
+   * Whether to add an idempotency key to a transaction. If the key does not fit within etcd's
+   * operation limit, it is omitted unless `isRequired` is true.
+   */
   covers({ compare, success, failure }: EtcdTransaction): boolean {
     const conditions = Math.max(compare.length, failure.length);
     const conditionsMax = success.length < operationsMax ? operationsMax : operationsMax / 2;
@@ -254,7 +261,9 @@ export function withIdempotencyKey(
   { compare, success, failure }: EtcdTransaction,
   { key, revision, lease }: { key: Uint8Array; revision: number; lease: string },
 ): EtcdTransaction {
-  // A full list has no room for the key. etcd counts two nested halves as fewer operations.
+  // If the writes already reach etcd's operation limit, split them into two nested transactions to
+  // leave space for the key's put. etcd applies the limit to each of them separately, reduced by
+  // the size of the outer transaction.
   const half = operationsMax / 2;
   const isFull = success.length === operationsMax;
   const halves = isFull ? [success.slice(0, half), success.slice(half)] : undefined;

@@ -1,10 +1,11 @@
 /**
  * Keeps a write to etcd from acting on a key that has expired, but that etcd has not deleted yet.
+ * Such a key is called _due_ (`leases/expiry.ts`).
  *
- * The transaction gets one more comparison for each key or range whose presence matters to the
- * write, which requires that it is not due (`leases/expiry.ts`). If the transaction fails, the due
- * keys are deleted and the write is sent again. A write that meets no due key therefore needs no
- * additional request, unless it is too large for the additional comparisons.
+ * For each key or range whose presence matters to the write, the transaction gets an extra
+ * comparison that fails if a key there is due. If the transaction fails, the due keys are deleted
+ * and the write is sent again. A write therefore needs no extra request unless it finds a due key,
+ * or is too large to include the comparisons and has to check for due keys first.
  */
 import { bytesOfWrite } from '../../api/write-limits.js';
 import { type EtcdOperation, operationsMax } from '../connection/transaction-parts.js';
@@ -13,7 +14,10 @@ import type { Expiry } from '../leases/expiry.js';
 import type { Outgoing } from '../protobuf/messages.js';
 import type { Conditions, Found } from './conditions.js';
 
-/** A write of this size may be close to etcd's limit, which the comparisons must not exceed. */
+/**
+ * A write larger than this gets no extra comparisons, because they could push it over etcd's
+ * request size limit.
+ */
 const largeBytes = 2 ** 19;
 const noEnd = new Uint8Array(0);
 
@@ -36,7 +40,8 @@ export class LiveGuards {
     this.#spans = spansOf(write);
     const sizeOf = (one: EtcdOperation): number => (one.kind === 'pieces' ? 0 : bytesOfWrite(one));
     const isLarge = operations.reduce((sum, one) => sum + sizeOf(one), 0) > largeBytes;
-    // A full list of writes gets its idempotency key by nesting, which halves the comparisons.
+    // If the writes already reach etcd's operation limit, recording an idempotency key needs nested
+    // transactions, which leaves space for only half as many comparisons.
     const isFull =
       operations.filter((one) => 'value' in one || one.kind === 'delete').length >= operationsMax;
     this.#comparisonsMax = isLarge ? 0 : operationsMax / (isFull ? 2 : 1);
@@ -47,7 +52,10 @@ export class LiveGuards {
     return this.#spans.map((span) => this.#expiry.noneDue(span));
   }
 
-  /** Whether the comparisons fit beside `count` others and that of an idempotency key. */
+  /**
+   * Whether the extra comparisons fit within etcd's limit, together with the write's own `count`
+   * comparisons and one for an idempotency key.
+   */
   fitBeside(count: number): boolean {
     const { length } = this.#spans;
     return length === 0 || length + count < this.#comparisonsMax;
@@ -59,7 +67,10 @@ export class LiveGuards {
     this.drop();
   }
 
-  /** Like `deleteDue`, after a failed attempt whose reads showed no due key. */
+  /**
+   * Like `deleteDue`, for use after a failed attempt whose response contained no due key. Skips the
+   * keys whose state that response already shows.
+   */
   async deleteUnseen(conditions: Conditions, found: Found): Promise<void> {
     this.#spans = this.#spans.filter(
       (span) => !isOneKey(span) || !conditions.reveals(span.key, found),
@@ -67,7 +78,7 @@ export class LiveGuards {
     await this.deleteDue();
   }
 
-  /** Gives up the comparisons. Returns whether there were any. */
+  /** Omits the comparisons from further attempts. Returns whether there were any. */
   drop(): boolean {
     const hasSpans = this.#spans.length > 0;
     this.#spans = [];
@@ -76,9 +87,9 @@ export class LiveGuards {
 }
 
 /**
- * Returns the spans in which a due key would change the result of the write. A key that must be
- * absent is not among them, because it fails the write's own comparison. Neither is the key of a
- * `set` without options, which must stay as cheap as it can be.
+ * Returns the key spans in which a due key would change the result of the write. A key that must be
+ * absent is omitted, because the write's own comparison already fails if the key is due. So is the
+ * key of a `set` without options, to keep the most common write cheap.
  */
 function spansOf(write: GuardedWrite): EtcdSpan[] {
   const ranges: EtcdSpan[] = [];

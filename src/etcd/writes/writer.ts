@@ -3,10 +3,10 @@
  * atomically, as one etcd transaction. The list consists of guards (preconditions) and writes.
  *
  * A commit reads the counters that it increments and the ranges that it guards, obtains leases for
- * keys with a TTL, and sends the transaction, with an idempotency key if it needs one. If a
- * guard fails, the commit resolves with `succeeded: false`. If only an assumption of the client was
- * wrong, such as a counter's value, the transaction is rebuilt and sent again. The same happens
- * after an expired key that was in the way has been deleted (`live-guards.ts`).
+ * keys with a TTL, and sends the transaction, with an idempotency key if it needs one. If a guard
+ * fails, the commit resolves with `succeeded: false`. If only an assumption of the client was
+ * wrong, such as a counter's value, the transaction is rebuilt and sent again. The same happens if
+ * the write depends on an expired key, which is deleted first (`live-guards.ts`).
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
@@ -150,7 +150,8 @@ export class Writer {
       return await idempotencyKeys.write(transaction, remaining, attempts);
     } catch (error) {
       // A full etcd accepts no idempotency key, but deletes must still work so that space can be
-      // freed. An adapter's value may also leave no room for the key in etcd's largest request.
+      // freed. An adapter's write is also sent without the key if the key would push it over etcd's
+      // request size limit.
       const isFull = etcdErrorIn(error) === 'full' && !success.some(({ put }) => put);
       const isTight = etcdErrorIn(error) === 'tooLarge' && !idempotencyKeys.isRequired;
       if (!isFull && !isTight) throw error;

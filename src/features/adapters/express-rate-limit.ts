@@ -164,7 +164,8 @@ export class RateLimitStore {
         throw reusedError();
       }
       const claim = new NamespaceClaim(origin, `rate limiter with a 'windowMs' of ${windowMs}`, {
-        // A limiter has no `close`, so any function that builds the routes again may replace it.
+        // A limiter has no `close` method, so the claim passes to a later limiter that is created
+        // at the same place with the same `limit`, as happens when the routes are rebuilt.
         signature: `${placeOf(origin)} ${String(Object(options).limit)}`,
         mayOverlap: false,
       });

@@ -66,7 +66,7 @@ export function layoutsOfKeyv6(namespace: string): KeyLayouts {
 /**
  * Returns the layouts of one key. If several Keyv instances share the adapter, only the key's
  * prefix shows which namespace it belongs to. balsa 0.2.0 stored all such keys in the last
- * instance's namespace, so that is included as an earlier layout.
+ * instance's namespace, so that namespace is included as an earlier layout.
  */
 export function layoutsOfKey(layouts: KeyLayouts, key: string): KeyLayouts {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');

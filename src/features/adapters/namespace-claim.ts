@@ -2,13 +2,13 @@
  * Keeps two adapters from sharing the default namespace by accident.
  *
  * An adapter without a `namespace` option _claims_ the default namespace of its store, and a second
- * such adapter in the same thread is refused. Nothing is written to the store, so the keys keep
- * their names, and other processes of the application share them.
+ * such adapter in the same thread is rejected. The claim exists only in memory, so it does not
+ * affect key names or other processes of the application.
  *
- * The claim passes to a new adapter that comes from a hot reload (`origin.ts`), or that _repeats_ the
- * holder: the same code creates it after the holder has been used, as a request handler or a test
- * hook does. A loop that creates and uses several adapters looks the same at that point, and is
- * refused when it goes back to an earlier one.
+ * A new adapter takes over the claim in two cases. Either it comes from a hot reload (`origin.ts`),
+ * or it _repeats_ the holder: the same code creates it after the holder has been used, as a request
+ * handler or a test hook does. A loop that creates and uses several different adapters looks like a
+ * repetition too, so that mistake is detected only when an earlier adapter is used again.
  */
 import type { BasicStore } from '../../api/store.js';
 import { infoOf } from '../../api/write-limits.js';
@@ -52,8 +52,9 @@ export class NamespaceClaim {
   }
 
   /**
-   * Claims the default namespace of a store, and returns `opening`. Two different promises may be
-   * for one store, so the claim is repeated when the store is open, and `opening` may then reject.
+   * Claims the default namespace of a store, and returns a promise to use in place of `opening`.
+   * Two different promises may resolve to the same store, so the claim is made again once the store
+   * is open. If that claim fails, the returned promise rejects.
    */
   takeIn(
     store: BasicStore | PromiseLike<BasicStore>,
@@ -73,7 +74,7 @@ export class NamespaceClaim {
     return claiming;
   }
 
-  /** Claims a name among the adapters that are created together with this one. */
+  /** Claims a name among the adapters that are created without an `await` in between. */
   takeAmongSiblings(name: string): void {
     this.take(this.#own.origin.run, name);
   }
@@ -98,7 +99,7 @@ export class NamespaceClaim {
     this.#own.isUsed = true;
   }
 
-  /** Gives up everything that this adapter has claimed and still holds. */
+  /** Releases all names that this adapter has claimed and still holds. */
   release(): void {
     for (const [holders, key] of this.#taken.splice(0)) {
       if (holders.get(key) === this.#own) holders.delete(key);
@@ -142,7 +143,10 @@ export function hasNamespace(options: unknown): boolean {
   return Object(options).namespace !== undefined;
 }
 
-/** An adapter that holds data is repeated only by the same stack, not by any caller of a helper. */
+/**
+ * Counts a new adapter as a repetition only if its whole call stack is the same, so that two
+ * callers of one helper function don't share their data.
+ */
 function sameStackAs({ callers, isStartup }: Origin): Repetition {
   return { signature: callers.join('\n'), mayOverlap: !isStartup };
 }

@@ -1,5 +1,7 @@
 /**
- * Tells a hot reload from a second adapter, by the code that created each adapter.
+ * Distinguishes an adapter that a hot reload has recreated from a second, unrelated adapter, by
+ * comparing the stack traces of their creation. `namespace-claim.ts` allows only the former to
+ * reuse the default namespace.
  *
  * A reload evaluates a module again, and the module creates its adapter again. The call site does
  * not show this: an edit moves it, and a loop or a helper function creates two adapters at one
@@ -17,7 +19,10 @@ import { inMicrotask } from '../../base/runtime/promises.js';
 export interface Origin {
   /** The frames of the stack down to the nearest module loader, innermost first. */
   readonly frames: readonly Frame[];
-  /** The same object for all origins that are captured without an `await` in between. */
+  /**
+   * Identifies a synchronous run of code: origins captured without an `await` in between share this
+   * object.
+   */
   readonly run: object;
   /** The position of each caller, including asynchronous ones, down to a module's top level. */
   readonly callers: readonly string[];
@@ -81,7 +86,7 @@ export function isReload(earlier: Origin, next: Origin): boolean {
   return isSameStack && next.frames.some(({ evaluation }) => evaluation === undefined);
 }
 
-/** Returns the innermost position in the application's own code, for a message. */
+/** Returns the innermost position in the application's own code, for an error message. */
 export function placeOf({ frames }: Origin): string | undefined {
   const frame = frames.find(({ url }) => !/^node:|node_modules/.test(url));
   return frame && `${frame.url}:${frame.position}`;
@@ -91,7 +96,7 @@ function isSameScript(one: Frame, other: Frame): boolean {
   return one.url === other.url && one.hash === other.hash && one.evaluation === other.evaluation;
 }
 
-/** Whether a frame belongs to whatever evaluates a module, rather than to the module's own code. */
+/** Whether a frame belongs to a module loader or bundler, rather than to the module's own code. */
 function isLoader(site: NodeJS.CallSite, inner: NodeJS.CallSite | undefined): boolean {
   if (site.isAsync?.() || bundlerFunction.test(site.getFunctionName() ?? '')) return true;
   if (inner?.isEval() && !site.isEval() && urlOf(site) !== '') return true;

@@ -94,8 +94,9 @@ export class Sessions<S extends Session> {
   }
 
   /**
-   * `renews` is for `@fastify/session`, which has no `touch`. Without its `rolling` option, a read
-   * is the only sign that a session is still in use.
+   * Reads a session. `renews` makes the read also restart the session's TTL. `@fastify/session`
+   * needs this because it has no `touch`: without its `rolling` option, a read is the only sign
+   * that a session is still in use.
    */
   get(id: string, { renews }: { readonly renews?: boolean } = {}): Promise<S | null> {
     return this.#limit.run(async (call) => {
@@ -104,7 +105,8 @@ export class Sessions<S extends Session> {
       let record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
       const isOfFastify = renews || record?.session.__fastifySessionMetadata !== undefined;
       if (isOfFastify && this.#needsRenewal(record)) {
-        // A store that is full can still be read, and the next request tries again.
+        // Ignore a failed renewal, so that a full store can still be read. The next request tries
+        // again.
         record = await this.#renew(id, call).catch(() => record);
       }
       if (!isAlive(record)) return null;
@@ -179,7 +181,9 @@ export class Sessions<S extends Session> {
     if (seen && !this.#seen.has(copy)) this.#setMergeBase(copy, seen);
   }
 
-  /** Whether a session without an expiry time in its cookie has used up a part of its TTL. */
+  /**
+   * Whether a session has no expiry time in its cookie, and has used up `renewalShare` of its TTL.
+   */
   #needsRenewal(record: SessionRecord | undefined): record is SessionRecord {
     if (!isAlive(record) || cookieExpiryOf(record.session) !== undefined) return false;
     return record.expiresAt - wallClockMs() < (1 - renewalShare) * this.#ttlMs;

@@ -3,8 +3,8 @@
  *
  * Both layouts store entries in the same way, but account for space differently. Layout 1 groups
  * records into _pages_, lists them in a _directory_ (the keys `o/`, `p/` and `x/`), and keeps their
- * total size in the `bytes` field of the `state` key. Releases 0.6.0 and 0.7.0 leave one page behind
- * when they take over such a cache.
+ * total size in the `bytes` field of the `state` key. Releases 0.6.0 and 0.7.0 leave one of those
+ * pages in the store when they open such a cache.
  */
 import type { CacheSpace } from './format/space.js';
 import { UsageCounters } from './format/usage-counters.js';

@@ -94,8 +94,8 @@ export function rulesKeyOf(name: string): string {
 }
 
 /**
- * The key of a copy of `starts` that survives `clear`, as the rate limit does. Workers of 0.7.0 use
- * both keys, so the two cannot be merged.
+ * The key of a copy of `starts`, which keeps the rate limit in effect across a `clear`. Workers
+ * that run 0.7.0 use both keys, so the two cannot be merged.
  */
 export function startsCopyKeyOf(name: string): string {
   return `balsa-queue/starts/${name}`;

@@ -1,6 +1,6 @@
 /**
- * Repairs a stored job queue that a worker of release 0.4.0 has run. Each worker does this once,
- * when it starts.
+ * Repairs a stored job queue that a 0.4.0 worker has processed. Each worker does this once, when it
+ * starts.
  *
  * The key `busy/GROUP` names the job that holds a group, and the commit that finishes that job
  * deletes it. Release 0.4.0 did not know about groups, so it may have left a group marked busy.

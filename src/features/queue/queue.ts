@@ -103,7 +103,8 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
       options === undefined ? defaultAddOptions : checkOption(optionsOf.add, '', options);
     if (call.replace) return this.#replace(data, call);
     const adding = this.#add(this.#newJobs([data], call, call.id), call);
-    // `then` keeps no async frame alive in a burst of calls, but ends Bun's stack traces.
+    // `then` uses less memory than `await` in a burst of calls, but Bun's async stack traces stop
+    // at it. Use `await` only if a trace may have to find an enclosing callback.
     return mayBeInCallback(this.#jobStore.traits) ? awaitFirst(adding) : adding.then(first);
   }
 
@@ -138,8 +139,8 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
       adder: this.#adder,
       handler: handler as api.JobHandler<Value>,
       concurrency,
-      // Only on etcd does the lease need renewals, and therefore a long TTL. Other stores let the
-      // TTL run only while the worker is dead or cut off.
+      // Only on etcd does the lease need renewals, and therefore a long TTL. In other stores, the
+      // TTL counts down only while the worker is dead or disconnected.
       leaseTtlMs: leaseTtlMs ?? (this.#jobStore.traits.isEtcd ? 10_000 : 1_000),
       failed: this.#failedLimits,
       callTimeoutMs: this.#callLimit.timeoutMs,

@@ -1,10 +1,10 @@
 /**
  * Applies `toJSON` throughout a value before the cache, the queue or an adapter stores it.
  *
- * The store rejects an object with a `toJSON`, because it cannot know which form its only copy should
- * have. A cached row or a job's data is a message about data that lives elsewhere, so its JSON form
- * is the intended one. Unlike a JSON round trip, this step keeps the built-in types that the codec
- * can store, such as `Date`, `Map`, `Buffer` and `bigint`.
+ * The store rejects an object with a `toJSON`, because it holds the only copy and cannot know
+ * whether the object or its JSON form is meant. A cached row or a job's data is only a copy of data
+ * that is stored elsewhere, so its JSON form is the right one. Unlike a JSON round trip, this step
+ * keeps the built-in types that the codec can store, such as `Date`, `Map`, `Buffer` and `bigint`.
  */
 import { isProxy } from 'node:util/types';
 import type { Value } from '../../api/store.js';
@@ -118,7 +118,8 @@ class Copier {
     }
     const kind = kindBehindProxy(part);
     if (kind === undefined) return part;
-    // A `toJSON` that returns `this` has chosen the visible properties.
+    // Skip the check for hidden state if the object's `toJSON` returned `this`, which means that
+    // its visible properties are the intended form.
     if (!this.#results.has(part) && !isProxy(part)) rejectHiddenState(part, kind, toJsonAdvice);
     if (kind === 'object') return this.#copyProperties(part, {}, Object.keys(part));
     if (kind === 'array') return this.#copyArray(part as unknown[]);

@@ -1,7 +1,7 @@
 /**
  * Connects the calls of the queue and the cache to the transaction that they are made in. A call
- * with `{ tx }` becomes part of the transaction even if it is not awaited, and a write without it
- * is refused if the transaction's callback awaits it.
+ * with `{ tx }` becomes part of the transaction even if it is not awaited, and a write without
+ * `{ tx }` is rejected if the transaction's callback awaits it.
  */
 
 import type { TransactionWork } from '../../api/activity.js';
@@ -23,7 +23,10 @@ export async function settle(tx: object): Promise<void> {
   await work?.settle();
 }
 
-/** Whether a callback of this store may be running, so that stack traces of a call matter. */
+/**
+ * Whether a transaction or `withLock` callback may be running on this store, in which case a call
+ * must keep its async stack trace intact (`api/nesting.ts`).
+ */
 export function mayBeInCallback({ client }: StoreTraits): boolean {
   return thread.clients.get(client)?.isIdle === false;
 }
@@ -42,8 +45,8 @@ export function outsideTransactions<T>(
 }
 
 /**
- * Removes cache keys without `{ tx }`. An enclosing transaction deletes them again when it commits,
- * because the old data could be cached once more until then.
+ * Removes cache keys for a call without `{ tx }`. If the call is inside a transaction, the commit
+ * deletes the keys again, because another caller could cache the old data in the meantime.
  */
 export function removeOutside<T>(
   { client }: StoreTraits,

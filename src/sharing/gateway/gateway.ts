@@ -324,7 +324,8 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #welcome(connection: ClientConnection, hello: ClientNotice): void {
     const reception: GatewayReception = this.#reception;
-    // Authenticate first, because any other error would reveal details of the store to a stranger.
+    // Authenticate first, because any other error would reveal details of the store to an
+    // unauthorized process.
     const secret = this.#guard?.admit(hello.kind === 'hello' ? hello.secret : undefined);
     reception.admit(hello, this.#clients.size);
     const { clusterId, settings, pid, machineVersions } = this.#context.data;

@@ -35,8 +35,8 @@ export class NodeMemories {
   }
 
   /**
-   * Where the cluster's previous run (from start to stop) left the store. `undefined` until a node
-   * has applied that run's whole log.
+   * The state in which the cluster's previous run (from start to stop) left the store. `undefined`
+   * until a node has applied that run's whole log.
    */
   get lastRun(): EndedRun | undefined {
     for (const { timeline } of this.all) this.#lastRun ??= timeline.lastRun;

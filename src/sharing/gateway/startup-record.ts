@@ -43,8 +43,8 @@ export interface GatewayNodes {
   /** The store memory of each node slot, including unused slots (`cluster/store-memories.ts`). */
   readonly stores: readonly SharedArrayBuffer[];
   /**
-   * Where the cluster's previous run left the store, as known to a removed node. Snapshots do not
-   * carry this information.
+   * The state in which the cluster's previous run left the store, as known to a removed node.
+   * Snapshots do not carry this information.
    */
   readonly lastRun: EndedRun | undefined;
 }

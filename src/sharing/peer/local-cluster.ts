@@ -51,7 +51,7 @@ export class LocalCluster {
     if (stepDown) this.#healer = new Healer(hosted, clock, stepDown);
   }
 
-  /** Detaches the client at once. Resolves when its actor has left the cluster. */
+  /** Detaches the client immediately. Resolves when its actor has left the cluster. */
   async detach(): Promise<void> {
     const guest = this.#guest;
     this.#guest = undefined;

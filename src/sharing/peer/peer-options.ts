@@ -1,4 +1,7 @@
-/** The options of a `Peer`, and the hello and client limits that follow from them. */
+/**
+ * The options of a `Peer` (one process's client of a shared store), and functions that build the
+ * peer's handshake message (`Hello`) and its client limits.
+ */
 
 import type { EventHub } from '../../base/runtime/events.js';
 import type { ClientOptions } from '../../client/options.js';

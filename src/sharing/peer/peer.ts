@@ -57,7 +57,8 @@ const silenceMsMin = 2_000;
 /** The backoff after a failed search for a host. */
 const retryMs = { min: 50, max: 1_000 } as const;
 /**
- * A peer that can only join waits for a new gateway to contact it, but also checks after this long.
+ * How long a peer that cannot become the host waits for a new gateway to contact it, before it
+ * searches again.
  */
 const withoutHostMs = 30_000;
 /**

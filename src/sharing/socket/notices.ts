@@ -225,8 +225,8 @@ export function checkAgreement(
 }
 
 /**
- * Returns the error to report when a gateway has refused this process's hello. A host that is too
- * old refuses it without `details.protocol`, and its message does not say how to upgrade.
+ * Returns the error to report when a gateway has rejected this process's hello. A host that is too
+ * old rejects it without `details.protocol`, and its message does not say how to upgrade.
  */
 export function explainRefusal(refusal: Error, { isOperator }: Hello): Error {
   if (!isRaftError(refusal, 'RAFT_WRONG_SERVER') || 'protocol' in refusal.details) return refusal;

@@ -47,7 +47,7 @@ const askedName = `${yieldName}.asked`;
 const triesMax = 20;
 /**
  * The connection errors that suggest that nothing is listening in a place, from least to most
- * conclusive. Any other error leaves that open.
+ * conclusive. Any other error is inconclusive.
  */
 const noListenerCodes: readonly unknown[] = [
   'EIO',

@@ -108,7 +108,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   /** @internal */
   protected async _open(): Promise<void> {
     const opened = await this.#limit.run(() => this.#opening);
-    // The database may have been closed, which gave up its claim.
+    // Claim the namespace again, because closing the database releases its claim.
     void this.#claim?.takeIn(opened.store, this.#opening);
     this.#space = new LevelSpace(opened, prefixOf('level', this.#options.namespace));
   }

@@ -59,11 +59,12 @@ export class Connection {
       );
     }
     const shared = dataDir !== ':memory:';
-    // Each driver opens its own store, so the directory is what two drivers have in common. In a
-    // simulation, they may belong to different simulated processes.
+    // Each driver opens its own store object, so the claim is made on the directory. Skip this in a
+    // simulation, where two drivers may belong to different simulated processes.
     const directoryClaim = shared && simulations() === undefined ? claim : undefined;
-    // Nitro creates the same mount several times while it builds, without using it. Other drivers
-    // therefore count only from their first use, unless they were created together with this one.
+    // Nitro creates the same mount several times while it builds, without using it. A driver
+    // therefore claims the directory only on first use. Until then, it is checked only against
+    // drivers that were created together with it.
     directoryClaim?.takeAmongSiblings(resolve(dataDir));
     this.#open = async () => {
       directoryClaim?.take(globalThis, resolve(dataDir));
@@ -76,7 +77,8 @@ export class Connection {
 
   /** Returns the namespace's items, bound to one call's timeout and signal. */
   async items(call: Call): Promise<Entries<Item>> {
-    // A driver that opens its own store must be disposed of before it is created again.
+    // Only a driver on a store that was passed in may be replaced by a repetition
+    // (`namespace-claim.ts`). One that opens its own store must be disposed of first.
     if (!this.#ownsStore) this.#claim?.use();
     const placement = await this.open();
     return placement.entries(new Items(bindToCall(call, placement.opened), this.#namespace), call);

@@ -18,7 +18,7 @@ export interface UnstorageOptions extends AdapterOptions, BoundOptions {
   /**
    * The data directory of a store for the driver to open, as an alternative to `store`. Several
    * processes can share the directory. The driver opens the store on first use, and `dispose`
-   * closes it. With `':memory:'`, the driver opens an in-memory store of its own.
+   * closes it. With `':memory:'`, the driver opens its own in-memory store.
    */
   readonly dataDir?: string;
   /**

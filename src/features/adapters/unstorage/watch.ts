@@ -48,7 +48,8 @@ export class ItemWatch {
   async start(): Promise<void> {
     const { prefix } = this.#keys;
     await this.#scan(`${prefix}#`, Number.POSITIVE_INFINITY);
-    // The other keys need no values.
+    // Only hashed keys, scanned above, need their values to recover the original key. For the rest,
+    // listing the keys is enough.
     const options = { revision: this.#revision, signal: this.#signal };
     for await (const key of this.#store.keys({ prefix }, options)) {
       const name = key.slice(prefix.length);

@@ -108,8 +108,8 @@ export class EvictionScan {
       }
       yield;
     }
-    // No entry links to the remaining chunks. They are garbage unless they are pinned, which a
-    // count of `Infinity` stands for.
+    // No entry links to the remaining chunks. They are garbage unless they are pinned, which is
+    // indicated by a count of `Infinity`.
     for (const [token, count] of tokens) {
       const [first, ...chunks] = await this.#chunksOf(token);
       if (first && count === Infinity)

@@ -1,9 +1,10 @@
 /**
- * Remembers the headers of a cache's records from one eviction pass to the next.
+ * Makes repeated eviction passes over a cache cheaper, by remembering the header of each _record_
+ * (a key that the cache has in the store) from one pass to the next.
  *
- * A pass needs only the size and the header of each record, and most records are unchanged since
- * the previous pass. If the records are large, the next pass therefore lists just their keys and
- * revisions, and reads only the records whose revision is new.
+ * A pass needs only the size and the header of each record, not its payload, and most records are
+ * unchanged since the previous pass. If the records are large, the next pass therefore lists just
+ * their keys and revisions, and reads only the records whose revision is new.
  *
  * A header is used only while the store lists its key with the same revision, and every delete
  * checks that revision again.
@@ -43,7 +44,7 @@ export class KnownHeaders {
     const space = this.#space;
     const known = this.#known;
     this.#known = undefined;
-    // On etcd, each changed record would cost a request.
+    // Remember nothing on etcd, where reading each changed record would cost a request.
     let found: Headers | undefined = space.traits.isEtcd ? undefined : new Map();
     let storedBytes = 0;
     let memoryBytes = 0;

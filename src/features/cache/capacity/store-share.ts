@@ -111,8 +111,8 @@ async function upperBoundsOf(store: Store): Promise<CacheSize[]> {
 }
 
 /**
- * Runs one eviction pass, unless one is already running. A cache with missing usage counters only
- * gets them, so that a later call can evict from it.
+ * Runs one eviction pass, unless one is already running. If the cache's usage counters are missing,
+ * only creates them, so that a later call can evict from it.
  */
 async function runEviction(
   space: CacheSpace,
@@ -125,8 +125,8 @@ async function runEviction(
     const eviction = new EvictionPass(space, usageCounters);
     if (await eviction.begin()) await eviction.run({ capacityOf });
   } catch (error) {
-    // A cache of key layout 1 lacks the usage counters, and a full store has no space to create
-    // them. Delete the whole cache instead.
+    // A cache in key layout 1 (`old-layout.ts`) lacks the usage counters, and a full store has no
+    // space to create them. Delete the whole cache instead.
     if (!isRaftError(error, 'RAFT_OVERLOADED') || error.details['resource'] !== 'store')
       throw error;
     await space.store.delete({ prefix: space.keys.prefix });

@@ -82,7 +82,10 @@ export function tagPath(tag: string): string {
   return isPlain(tag) ? `t/${tag}` : `t#${hashOf(tag)}`;
 }
 
-/** Returns the FNV-1a hash of a text. To skip a start whose hash is known, pass both. */
+/**
+ * Returns the FNV-1a hash of a text. To skip a prefix whose hash is known, pass its length as
+ * `start` and its hash as `hashOfStart`.
+ */
 export function shortHashOf(text: string, start = 0, hashOfStart: number = 0x811c9dc5 | 0): number {
   let hash = hashOfStart;
   for (let at = start; at < text.length; at += 1)

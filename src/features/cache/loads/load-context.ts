@@ -1,10 +1,16 @@
 /**
- * Describes the callbacks around a `getOrLoad` call that missed, and runs its `load` function.
+ * Runs the user's `load` function after a miss in `getOrLoad`, and decides whether its result may
+ * be cached.
  *
- * A call inside a `load` function for the same entry is refused, because it would wait for itself.
- * Inside a transaction, the result of a load is _private_ if the function read through `tx`, or if
- * it could have captured data that the transaction has written or that is no longer current. If
- * the transaction then commits those writes, the result is valid after all, and can be cached.
+ * A load inside a transaction may see uncommitted or outdated data, which other callers must not
+ * receive. Such a result is _private_: it goes only to its own caller, and is not cached. A result
+ * is private if `load` read through `tx`. Because `load` may also use values that the transaction
+ * obtained earlier, the result is private too if the transaction has written anything, or if its
+ * reads may be out of date. If `load` did not use `tx` and the transaction's writes later commit
+ * unchanged, the result can still be cached.
+ *
+ * This file also rejects a `getOrLoad` call from inside the `load` function for the same key, which
+ * would deadlock.
  */
 
 import type { Load, RunningTransaction } from '../../../api/activity.js';
@@ -17,7 +23,10 @@ interface LoadOutcome {
   readonly value: Value;
   readonly failure: { readonly reason: unknown } | undefined;
   readonly isPrivate: boolean;
-  /** Present if a commit may still make a private result valid. Resolves to whether it has. */
+  /**
+   * Present if the transaction's commit may still make a private result cacheable. Resolves to
+   * whether it did.
+   */
   readonly validated?: Promise<boolean> | undefined;
 }
 
@@ -33,7 +42,10 @@ export class LoadContext {
   /** The enclosing loads that are inside those transactions, if a stack trace was taken. */
   readonly #loads: Load[] | undefined;
 
-  /** Must be called once the caller of `getOrLoad` has had the chance to await it. */
+  /**
+   * Finds the enclosing transactions and loads in the async stack trace. The caller of `getOrLoad`
+   * appears there only once it awaits the call, so this must not run earlier.
+   */
   constructor({ traits: { client }, keys }: CacheSpace, key: string) {
     this.#client = client;
     this.#storeKey = keys.entry(key);
@@ -54,7 +66,10 @@ export class LoadContext {
     return this.#runs.length > 0;
   }
 
-  /** Called before a wait for another load, which might need the transactions' key locks. */
+  /**
+   * Releases the enclosing transactions' key locks. Called before waiting for another load, which
+   * might need them.
+   */
   shareKeys(): void {
     for (const run of this.#runs) run.shareKeys();
   }
@@ -92,9 +107,9 @@ export class LoadContext {
   }
 
   /**
-   * Returns the loads that may use this call's result. Without a stack trace, that is any load that
-   * began before the call. The result is then private only if `load` read through a transaction that
-   * began after the call.
+   * Returns the enclosing loads, whose results become private if this one is. If no stack trace was
+   * taken, any running load that began before this call may enclose it, so all of those are
+   * returned. That case arises only if `load` read through a transaction that began after the call.
    */
   #outerLoads(): Load[] {
     if (this.#loads) return this.#loads;
@@ -102,7 +117,12 @@ export class LoadContext {
     return loads.filter(({ serial }) => serial <= this.#earlierLoads);
   }
 
-  /** A commit checks all reads of the run, and publishes the writes that it has not replaced. */
+  /**
+   * Returns a promise of whether the transaction commits the writes that it has made so far,
+   * without having overwritten any. The commit also verifies the transaction's reads, so everything
+   * that `load` could have seen is then committed data. Returns `undefined` unless there is exactly
+   * one enclosing transaction and it has writes.
+   */
   #validatedByCommit(): Promise<boolean> | undefined {
     const [run, ...others] = this.#runs;
     if (run === undefined || others.length > 0 || run.writes.size === 0) return undefined;

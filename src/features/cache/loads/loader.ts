@@ -13,10 +13,10 @@
  * use the result of a load only if it has seen that load's lock in the store, or if the load began
  * after its own call.
  *
- * A result that may rest on a transaction's snapshot or uncommitted writes is _private_: it is
+ * A result that may depend on a transaction's snapshot or uncommitted writes is _private_: it is
  * neither cached nor shared, and the callers that waited for it try again (`load-context.ts`). If
- * the transaction's commit can make it valid, its lock is _parked_: it stays in the store until
- * then, for at most `storeWaitMs`, and other callers in this handle do not wait for it.
+ * the transaction's commit can make it valid, its lock is _parked_: it stays in the store until the
+ * transaction ends, for at most `storeWaitMs`, and other callers in this handle do not wait for it.
  */
 
 import assert from 'node:assert';
@@ -162,7 +162,8 @@ export class Loader {
           : this.#handleMiss(request, found, waiter));
         if (loaded === undefined) continue;
         if (!loaded.own || loaded.request === request) return valueFor(request, loaded);
-        // This caller's result would probably be private too, so do not load one at a time.
+        // The other load's result was private. If this caller is in a transaction, its result will
+        // probably be private too, so it loads independently instead of waiting in turn.
         isAlone = request.context.isInTransaction;
       }
     } finally {

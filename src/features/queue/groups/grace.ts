@@ -36,8 +36,8 @@ export async function readStopping(jobStore: JobStore): Promise<StoppingGroup[]>
 
 /**
  * Frees a group unless the job in `busy/GROUP` still holds it. `mark` is the group's
- * `meta/stopping/` key, which stands for its grace period. If it is given, the same commit checks
- * and deletes that key.
+ * `meta/stopping/` key, which exists during its grace period. If it is given, the same commit
+ * checks and deletes that key.
  */
 export async function freeGroupIfUnheld(
   jobStore: JobStore,

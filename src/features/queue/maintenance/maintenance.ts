@@ -77,8 +77,9 @@ export class Maintenance {
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
     this.#recovery = new Recovery(parts, parts.emit, (involvesOrphans) => {
       this.#successors.checkAll();
-      // Orphans, the jobs of dead workers that a full store keeps active, do not count against
-      // `activeMax`. But they throttle this worker until they are gone, so wake the claim loop.
+      // Orphans are jobs of dead workers that stay active because the store is full. They do not
+      // count against `activeMax`, but they throttle this worker (`worker/throttle.ts`), so wake
+      // the claim loop when their number may have changed.
       if (involvesOrphans) parts.claimLoop.wake();
     });
     this.#admission = new Admission(parts, parts.successors);

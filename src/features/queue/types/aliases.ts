@@ -1,4 +1,4 @@
-/** Second names for the job queue's public types, which the reference of 0.7.0 lists. */
+/** Deprecated aliases of the job queue's public types, kept for compatibility with 0.7.0. */
 import type { Value } from '../../../api/store.js';
 import type { Job, JobHandler } from './job.js';
 import type { QueueMetrics } from './metrics.js';

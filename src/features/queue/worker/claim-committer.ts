@@ -109,8 +109,8 @@ export class ClaimCommitter {
       ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
       : wanted;
     // Outcomes that do not fit into this commit keep their slots. Otherwise they could pile up in
-    // memory, and the worker would have more active jobs than slots, which the `activeMax` fast
-    // path rules out.
+    // memory, and the worker would have more active jobs than slots, whereas the `activeMax` fast
+    // path assumes that it never does.
     const free = wanted - (pending - batch.count);
     const limit = Math.min(allowed, free, this.#capacityIn(batch, outcomes));
     if (limit > 0) {

@@ -32,9 +32,9 @@ export function hasOwnWrites(record: JobRecord): boolean {
 }
 
 /**
- * Chooses the retry, if any, after a full store has rejected a transaction with writes of the
- * queue's own. `hasSpace` is whether a probe has found reserved space, and `mayGrow` is whether the
- * rejected transaction was already allowed to use it.
+ * Chooses the retry, if any, after a full store has rejected a transaction that included the
+ * queue's own writes. `hasSpace` is whether a probe has found reserved space, and `mayGrow` is
+ * whether the rejected transaction was already allowed to use it.
  */
 export function retryInFullStore(
   record: JobRecord,

@@ -291,8 +291,8 @@ export class FinishTransaction {
     const write = (record: JobRecord, options: typeof reserve): Promise<unknown> => {
       const atomic = store.atomic().check(job);
       atomic.set(key, records.toValue(this.#fitted(job, record).record), { ttlMs });
-      // The id cannot have moved on unnoticed: any write that takes it from the job also removes
-      // the job, which fails the check above.
+      // The id still belongs to this job if the commit succeeds: any write that reassigns the id
+      // also removes the job, which fails the check above.
       if (pointer.value === path) atomic.set(pointer.key, records.toValue(path), { ttlMs });
       return atomic.commit(options);
     };

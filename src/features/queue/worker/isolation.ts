@@ -96,7 +96,8 @@ export class Isolation {
     this.#isStarting = true;
     // Yield once, so that all jobs of one claim have entered before deciding whether one is alone.
     await undefined;
-    // Once one suspect has waited in vain, the others in the queue skip stage 2.
+    // Once one suspect has timed out while waiting to be alone, the others in the queue skip stage
+    // 2.
     let hasTimedOut = false;
     while (this.#waiting.length > 0) {
       if (this.#marked) {

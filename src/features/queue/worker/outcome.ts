@@ -64,7 +64,10 @@ export interface Failure {
 
 const noEvent = (): void => {};
 
-/** The handler returned `value`. The job is removed, or kept with its result. */
+/**
+ * Builds the outcome for a handler that returned `value`. The job is removed, or kept with its
+ * result.
+ */
 export function completedOutcome(attempt: EndedAttempt, value: unknown): Outcome {
   const { stored: job, record, parts } = attempt;
   const kept = record.keepMs ? withResult(parts.jobStore, record, value) : undefined;
@@ -76,7 +79,7 @@ export function completedOutcome(attempt: EndedAttempt, value: unknown): Outcome
   return outcomeOf(attempt, { job, to, isCompleted: true }, onCommit, { value });
 }
 
-/** The attempt failed with `error`. The job is retried if it has attempts left. */
+/** Builds the outcome for a failed attempt. The job is retried if it has attempts left. */
 export function failedOutcome(
   attempt: EndedAttempt,
   error: unknown,
@@ -89,12 +92,12 @@ export function failedOutcome(
   return outcomeOf(attempt, change, () => parts.emit('failed', attempt.job, error, state), exit);
 }
 
-/** The handler called `job.snooze`. The job is due again after `snoozeMs`. */
+/** Builds the outcome for a handler that called `job.snooze`. The job is due after `snoozeMs`. */
 export function snoozedOutcome(attempt: EndedAttempt, snoozeMs: number, exit: Exit): Outcome {
   return outcomeOf(attempt, afterSnooze(attempt.stored, attempt.record, snoozeMs), noEvent, exit);
 }
 
-/** The job returns to the queue, and the attempt is not counted. */
+/** Builds the outcome that returns the job to the queue without counting the attempt. */
 export function withdrawnOutcome(attempt: EndedAttempt, exit: Exit): Outcome {
   return outcomeOf(attempt, movedAsIs(attempt.stored, 'waiting'), noEvent, exit);
 }

@@ -15,8 +15,8 @@ import { type Cancel, startRealTimer } from '../../shared/ambient.js';
 const stuckJobs = 32;
 
 /**
- * The maximum is long because each job that stays active takes a few bytes of the store's reserved
- * space.
+ * The range of the interval between starts. The maximum is long because each job that stays active
+ * takes a few bytes of the store's reserved space.
  */
 const intervalsMs = { min: 1_000, max: 300_000 } as const;
 

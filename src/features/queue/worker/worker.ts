@@ -143,7 +143,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     await this.#interrupt(emptied);
   }
 
-  /** Polls the store until `signal` aborts, because no lease is left that would end with it. */
+  /**
+   * Polls until `signal` aborts to find out whether the store has been closed. The worker normally
+   * learns that from its lease, but no longer has one.
+   */
   async #stopWhenStoreCloses(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !this.#storeClosed) {
       const error = await this.#closedStoreError();
@@ -152,7 +155,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     }
   }
 
-  /** Makes a call, which a closed store rejects immediately, and resolves to that error, if any. */
+  /** Resolves to `RAFT_STOPPED` if the store is closed, which it tests by making a cheap call. */
   async #closedStoreError(): Promise<unknown> {
     const { store, prefix } = this.#parts.jobStore;
     const result = await store.has(prefix, { timeoutMs: 50 }).catch((error) => error);

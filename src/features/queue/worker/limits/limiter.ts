@@ -1,8 +1,8 @@
 /**
- * Enforces a job queue's limits across all its workers: `activeMax` (jobs running at the same time)
- * and `startsMax` (job starts per time window). Each worker has one `Limiter`. For each claim, it
- * calls `allowance` to learn how many jobs it may take, `book` to add the necessary checks and
- * writes to the commit, and `correct` once the jobs have started.
+ * Enforces a job queue's limits across all its workers: `activeMax` (jobs running concurrently) and
+ * `startsMax` (job starts per time window). Each worker has one `Limiter`. For each claim, it calls
+ * `allowance` to learn how many jobs it may take, `book` to add the necessary checks and writes to
+ * the commit, and `correct` once the jobs have started.
  *
  * In the general case a claim is _guarded_: it reads the current usage, and then checks and writes
  * the shared key `starts`. Guarded claims therefore commit one at a time, and each has counted all
@@ -14,9 +14,10 @@
  *     activeMax   the commit finishes at least as many jobs as it claims, or the slots of all
  *                 workers together fit within the limit
  *
- * The last case is called _ample_, and its opposite _scarce_. A new worker whose slots make the
- * limit scarce writes the key `meta/joined` before it counts the active jobs. A claim that relies
- * on an ample limit checks that key, so it either fails or is included in the new worker's count.
+ * `activeMax` is called _ample_ if the slots of all workers fit within it, and _scarce_ otherwise.
+ * A new worker whose slots make the limit scarce writes the key `meta/joined` before it counts the
+ * active jobs. A claim that relies on an ample limit checks that key, so it either fails or is
+ * included in the new worker's count.
  */
 import { isRaftError } from '../../../../base/errors.js';
 import { assert } from '../../../../raft/assert.js';
