@@ -285,7 +285,8 @@ function bytesOfText(text: string): Uint8Array | undefined {
 export function keyTooLong(byteLength: number, keyBytesMax: number): RaftError {
   return new RaftError(
     'RAFT_KEY_TOO_LONG',
-    `The key is too long: it has ${byteLength} bytes, and the limit is ${keyBytesMax}.`,
+    `The key is too long: it has ${byteLength} bytes, and the limit is ${keyBytesMax}. ` +
+      'Use a shorter key, such as a hash of this one.',
     { details: { outcome: 'rejected', byteLength, keyBytesMax } },
   );
 }

@@ -102,7 +102,9 @@ export function lockNotHeld(name: string): RaftError {
 }
 
 export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
-  return new RaftError('RAFT_STOPPED', 'The store client is closed.', { details: { outcome } });
+  const message =
+    'The store client is closed. Await all calls before you close it, or open a new client.';
+  return new RaftError('RAFT_STOPPED', message, { details: { outcome } });
 }
 
 /**

@@ -72,7 +72,8 @@ function untilOpen(child: ChildProcess): Promise<void> {
       const message =
         cause instanceof Error
           ? `The child process that opens the data directory failed: ${cause.message}`
-          : 'The child process that opens the data directory exited unexpectedly.';
+          : 'The child process that opens the data directory exited unexpectedly. Check whether ' +
+            'it was killed or ran out of memory, and run the command again.';
       reject(new RaftError('RAFT_WORKER_FAILED', message));
     };
     child.once('error', fail).once('disconnect', fail);

@@ -103,7 +103,9 @@ function sourceAmong(nodes: readonly NodeStatus[], minIndex: number): NodeStatus
   const follower = running.find((node) => node.role !== 'leader' && node.lastApplied >= minIndex);
   const source = follower ?? running[0];
   if (source === undefined) {
-    const message = 'Cannot export the cluster, because none of its nodes is running.';
+    const message =
+      'Cannot export the cluster, because none of its nodes is running. Restart the nodes, and ' +
+      'try again.';
     throw new RaftError('RAFT_NO_QUORUM', message);
   }
   return source;

@@ -358,7 +358,9 @@ function lastFailureOf(batch: Batch): AttemptFailure | undefined {
 }
 
 function describeNoResponse(batch: Batch): string {
-  return batch.delivery.attempts === 0 ? 'No node is running.' : 'No node responded.';
+  return batch.delivery.attempts === 0
+    ? 'No node is running. Start or restart a majority of the nodes.'
+    : 'No node responded. Check that a majority of the nodes is running and connected.';
 }
 
 function causeOf({ nodeId, reason }: AttemptFailure): RaftError {

@@ -143,9 +143,14 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
   },
 };
 
+/** Returns the advice for one of etcd's own errors, if there is any. */
+export function adviceOn(name: EtcdErrorName): string | undefined {
+  return etcdErrors[name].advice;
+}
+
 /**
- * Errors from gRPC and from proxies. They explain a failure, but prove nothing about the request's
- * effect. The first matching row is used.
+ * Errors from gRPC, from proxies and from this client. They explain a failure, but prove nothing
+ * about the request's effect. The first matching row is used.
  */
 const hints: readonly ErrorPattern[] = [
   { text: /message larger than max|code 413/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
@@ -161,8 +166,18 @@ const hints: readonly ErrorPattern[] = [
     isTransient: true,
     advice: wrongPort,
   },
-  { text: /HTTP status code (?:408|429|5\d\d)/, code: 'RAFT_NODE_DOWN', isTransient: true },
-  { text: /HTTP status code 40[13]/, code: 'RAFT_ACCESS_DENIED' },
+  {
+    text: /HTTP status code (?:408|429|5\d\d)/,
+    code: 'RAFT_NODE_DOWN',
+    isTransient: true,
+    advice:
+      'If a proxy is in front of etcd, check that the proxy can reach etcd and is not overloaded.',
+  },
+  {
+    text: /HTTP status code 40[13]/,
+    code: 'RAFT_ACCESS_DENIED',
+    advice: "If a proxy is in front of etcd, check the proxy's access rules.",
+  },
   {
     text: /does not implement|unknown (?:method|service)|Received HTTP status code/,
     code: 'RAFT_WRONG_SERVER',
@@ -177,10 +192,16 @@ const hints: readonly ErrorPattern[] = [
     advice: 'Check that etcd is running and reachable at that address.',
   },
   {
-    text: /deadline exceeded/i,
+    text: /deadline exceeded|^no response (?:to the login|on the watch connection)$/i,
     code: 'RAFT_TIMEOUT',
     isTransient: true,
     advice: 'Check that etcd is reachable and not overloaded.',
+  },
+  {
+    text: /^the response (?:cannot be decoded|has no header),/,
+    code: 'RAFT_NO_QUORUM',
+    isTransient: true,
+    advice: "Check that this is etcd's client port, and that no proxy alters the responses.",
   },
 ];
 

@@ -6,6 +6,7 @@
 import { RaftError } from '../base/errors.js';
 import { EtcdMember, type MemberCall } from './connection/member.js';
 import { loadEnvironment } from './environment.js';
+import { adviceOn, needsMajority } from './failure.js';
 import { KeySpace } from './key-space.js';
 import { type EtcdOptions, membersOfUrl, resolveEtcdOptions } from './options.js';
 import type { Received, ResponseOf } from './protobuf/messages.js';
@@ -95,14 +96,20 @@ async function probeMember(
 function problemIn(address: string, status: MemberProbe['status']): RaftError | undefined {
   const member = `The etcd member at ${address}`;
   if (status?.leader === '0')
-    return new RaftError('RAFT_NO_LEADER', `${member} reports no leader.`);
+    return new RaftError('RAFT_NO_LEADER', `${member} reports no leader. ${needsMajority}`);
   if (!status?.error) return undefined;
-  const code = status.error.includes('NOSPACE') ? 'RAFT_OVERLOADED' : 'RAFT_STORAGE_CORRUPT';
-  return new RaftError(code, `${member} reports an error: ${status.error.trim()}`);
+  const summary = `${member} reports an error: ${status.error.trim()}`;
+  if (status.error.includes('NOSPACE')) {
+    return new RaftError('RAFT_OVERLOADED', `${summary}. ${adviceOn('full')}`);
+  }
+  const advice = status.error.includes('CORRUPT') ? `. ${adviceOn('corrupt')}` : '';
+  return new RaftError('RAFT_STORAGE_CORRUPT', summary + advice);
 }
 
 function neverStarted(id: string): MemberProbe {
-  const message = `The etcd member ${id} was added to the cluster but has never started.`;
+  const message =
+    `The etcd member ${id} was added to the cluster but has never started. ` +
+    'Start that member, or remove it with etcdctl.';
   const problem = new RaftError('RAFT_NODE_DOWN', message);
   return { address: id, status: undefined, hasAnswered: false, problem };
 }

@@ -74,7 +74,7 @@ export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1P
   const version = input.u32();
   const newest = versions[magic];
   if (newest === undefined || (version !== newest && version !== newest - 1)) {
-    throw corruptSnapshot('it does not have a valid header for data format 1');
+    throw corruptSnapshot('the header is not valid for data format 1');
   }
   const isStore = magic === 'blsa';
   const [first, second] = [input.u32(), input.u32()];
@@ -91,7 +91,7 @@ export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1P
     yield { kind: 'staged', importId, bytes: input.take(input.f64()) };
   }
   for (let bytes = input.some(); bytes.length > 0; bytes = input.some()) {
-    if (isStore) throw corruptSnapshot('it has unexpected bytes after its end');
+    if (isStore) throw corruptSnapshot('unexpected bytes follow the end of the data');
     yield { kind: 'machine', bytes };
   }
 }

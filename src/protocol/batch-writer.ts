@@ -346,7 +346,8 @@ export class BatchWriter {
   #keyTooLong(byteLength: number): RaftError {
     return new RaftError(
       'RAFT_KEY_TOO_LONG',
-      `The key is too long: it has ${byteLength} bytes, and the limit is ${this.keyBytesMax}.`,
+      `The key is too long: it has ${byteLength} bytes, and the limit is ${this.keyBytesMax}. ` +
+        'Use a shorter key, such as a hash of this one.',
       { details: { outcome: 'rejected', byteLength, keyBytesMax: this.keyBytesMax } },
     );
   }

@@ -84,6 +84,6 @@ function decodeJson(bytes: Uint8Array): Value {
   }
   // Reject invalid UTF-8 from other programs, instead of silently replacing characters with U+FFFD.
   const isUtf8 = !text.includes('\ufffd') || Buffer.from(text).equals(bytes);
-  if (!isUtf8) throw unreadable(new Error('its JSON text is not valid UTF-8'));
+  if (!isUtf8) throw unreadable(new Error('the JSON text is not valid UTF-8'));
   return value;
 }

@@ -260,11 +260,11 @@ export class ResponseReader {
     }
     const view = this.#view;
     if (end - start < headerBytes)
-      throw malformed(`it is too short for a header (length ${end - start})`);
+      throw malformed(`the data is too short for a header (length ${end - start})`);
     const byteLength = view.getUint32(start, true);
     if (byteLength < headerBytes || byteLength > end - start) {
       throw malformed(
-        `its header states an invalid length of ${byteLength} bytes, with ${end - start} bytes remaining`,
+        `the header states an invalid length of ${byteLength} bytes, with ${end - start} bytes remaining`,
       );
     }
     this.count = view.getUint32(start + 4, true);
@@ -286,13 +286,13 @@ export class ResponseReader {
     if (this.isPlain) return true;
     const at = this.#at;
     if (at + outcomeBytes > this.#end)
-      throw malformed(`it is too short for its result count of ${this.count}`);
+      throw malformed(`the response is too short for its result count of ${this.count}`);
     const byteLength = this.#view.getUint32(at + 4, true);
     this.outcome = this.#view.getUint32(at, true) as Outcome;
     this.hasValue = byteLength !== noValue;
     this.valueStart = at + outcomeBytes;
     this.valueEnd = this.valueStart + (this.hasValue ? byteLength : 0);
-    if (this.valueEnd > this.#end) throw malformed('a value extends past its end');
+    if (this.valueEnd > this.#end) throw malformed('a value extends past the end of the response');
     this.#at = at + roundUp(this.valueEnd - at, 8);
     return true;
   }

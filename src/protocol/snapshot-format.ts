@@ -231,13 +231,13 @@ export class PieceCursor {
     try {
       return decodeValue(this.bytes, start, end);
     } catch {
-      throw corruptSnapshot('it contains a value that cannot be decoded');
+      throw corruptSnapshot('a value cannot be decoded');
     }
   }
 }
 
 const damagedAdvice =
-  'If it is a backup, use another copy. If it belongs to a node, replace that node.';
+  'If the snapshot is a backup, use another copy. If it belongs to a node, replace that node.';
 
 /** Creates the error for an unusable snapshot. The default advice assumes that it is damaged. */
 export function corruptSnapshot(found: string, advice: string = damagedAdvice): RaftError {

@@ -242,9 +242,9 @@ function writeCount(count: number, target: Buffer, at: number): number {
 /** Creates the error for stored bytes that cannot be decoded. */
 export function unreadable(cause: Error): RaftError {
   const message =
-    `A stored value cannot be decoded (${cause.message}). It is damaged, or was written by a ` +
-    'newer version of Node.js or balsa. Read it with the versions that wrote it, or restore it ' +
-    'from a backup.';
+    `A stored value cannot be decoded (${cause.message}). The value is damaged, or was ` +
+    'written by a newer version of Node.js or balsa. Read it with the versions that wrote it, or ' +
+    'restore it from a backup.';
   return new RaftError('RAFT_VALUE_UNREADABLE', message, { cause });
 }
 
@@ -306,7 +306,9 @@ function decodeParts(source: ByteReader): Value {
     else if (tag === tagStructured || tag === tagErrorFields) value = readStructured(source);
     else if (tag === tagV8) value = readV8Value(source);
     else
-      throw new Error(`it starts with the unknown type tag ${tag}, which suggests another codec`);
+      throw new Error(
+        `the value starts with the unknown type tag ${tag}, which suggests another codec`,
+      );
     source.finish();
     return value;
   } catch (cause) {

@@ -138,9 +138,10 @@ export class CallLimit {
     if (latest?.calls && latest.timeoutMs === timeoutMs && latest.signal === signal) return latest;
     const late = (): RaftError => {
       const details = { outcome: 'rejected', timeoutMs: timeoutMs ?? 0 } as const;
-      return new RaftError('RAFT_TIMEOUT', `The call timed out after ${timeoutMs} ms.`, {
-        details,
-      });
+      const message =
+        `The call timed out after ${timeoutMs} ms. Check that the store is available, or pass a ` +
+        "longer 'timeoutMs'.";
+      return new RaftError('RAFT_TIMEOUT', message, { details });
     };
     const deadline = new CallDeadline({ clock: callClock, signals: [signal], timeoutMs, late });
     this.#latest = { deadline, timeoutMs, signal, calls: 0 };

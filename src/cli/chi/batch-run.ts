@@ -257,7 +257,7 @@ function causeOf(expected: readonly string[], found: string): string | undefined
     expected.map(bare).includes(bare(found));
   if (isAlike((text) => text.replace(/\s/g, ''))) return 'Only the whitespace differs.';
   if (isAlike((text) => text.normalize())) return 'Only the Unicode normalization form differs.';
-  if (isAlike(stripVTControlCharacters)) return 'Only the terminal colour codes differ.';
+  if (isAlike(stripVTControlCharacters)) return 'Only the terminal color codes differ.';
   const lookalike = lookalikeIn(expected.join(' '));
   if (lookalike) return `The expected line has ${lookalike}.`;
   const visible = (text: string): string => text.replace(/\p{Default_Ignorable_Code_Point}/gu, '');

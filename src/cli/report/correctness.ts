@@ -6,6 +6,7 @@
 import { createReadStream } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import { RaftError } from '../../base/errors.js';
 import { count, counted } from '../../base/format/figures.js';
 import { markup } from '../../base/format/markup.js';
 import { readHistory } from '../../lab/check/history.js';
@@ -140,8 +141,12 @@ async function runChaos(
   const verdict = verdicts[ended.exitCode];
   // Any other exit code means that the run produced no verdict, for example because the disk is
   // full.
-  if (verdict === undefined)
-    throw new Error(`"balsa ${words.join(' ')}" exited without a verdict: ${output}`);
+  if (verdict === undefined) {
+    const message =
+      `The report cannot be completed, because "balsa ${words.join(' ')}" exited without a ` +
+      `verdict. Fix the problem in that command's output, and run the report again:\n${output}`;
+    throw new RaftError('RAFT_WORKER_FAILED', message);
+  }
   const operations = await readHistory(createReadStream(history));
   return {
     ...{ name, verdict, operations: operations.length },

@@ -347,7 +347,8 @@ export class Connection {
     // `problem` lists every member's failure, so it may already include the last one.
     const isRepeated = last && problem?.message.includes(last.message);
     const known = [isRepeated ? undefined : last, problem].flatMap((error) => error?.message ?? []);
-    const why = known.join(' ') || 'No etcd member responded.';
+    const why =
+      known.join(' ') || 'No etcd member responded. Check that etcd is running and reachable.';
     const cause = last ?? problem;
     return new RaftError('RAFT_TIMEOUT', `The call timed out after ${timeoutMs} ms. ${why}`, {
       ...(cause && { cause }),

@@ -101,7 +101,8 @@ export class EtcdMember {
    * could not prove that.
    */
   async prepare({ timeoutMs, signal }: MemberCall): Promise<void> {
-    const late = (): Error => new Error('Deadline exceeded after a login');
+    // `classifyFailure` recognizes this text as a timeout.
+    const late = (): Error => new Error('no response to the login');
     using deadline = new CallDeadline({ clock: this.#clock, signals: [signal], timeoutMs, late });
     if (this.login.isNeeded) await deadline.race(this.login.ready());
     if (this.isConnected) return;
@@ -253,7 +254,7 @@ function renew(
     }
   });
   stream.on('error', end);
-  stream.on('end', () => end(new Error('the stream ended without a response')));
+  stream.on('end', () => end(new Error('the lease renewal stream ended without a response')));
   for (const request of requests) stream.write(encode('LeaseRequest', request));
   return stream;
 }

@@ -151,9 +151,13 @@ function read(input: Input, message: MessageName, end: number): Fields {
     if (field.isMany) (fields[field.name] as unknown[]).push(value);
     else fields[field.name] = value;
   }
-  if (input.at !== end)
-    throw new RangeError('a protobuf field extends past the end of its message');
+  if (input.at !== end) throw malformed('a protobuf field extends past the end of its message');
   return fields;
+}
+
+/** Creates the error for malformed bytes. `classifyFailure` adds etcd's address and the advice. */
+function malformed(problem: string): RangeError {
+  return new RangeError(`the response cannot be decoded, because ${problem}`);
 }
 
 const firstLength = 256;
@@ -241,14 +245,14 @@ class Input {
       value |= BigInt(byte & 127) << BigInt(7 * count);
       if (byte < 128) return BigInt.asUintN(64, value);
     }
-    throw new RangeError('a protobuf varint has too many bytes');
+    throw malformed('a protobuf varint is too long');
   }
 
   /** Reads a length prefix, and returns the offset at which that field ends. */
   end(): number {
     const length = this.number();
     if (!(length >= 0 && this.at + length <= this.#bytes.length)) {
-      throw new RangeError('a protobuf field extends past the end of its message');
+      throw malformed('a protobuf field extends past the end of its message');
     }
     return this.at + length;
   }
@@ -264,12 +268,12 @@ class Input {
     else if (wireType === lengthDelimitedType) this.at = this.end();
     // Fixed 64-bit and 32-bit fields, which etcd does not currently send.
     else if (wireType === 1 || wireType === 5) this.at += wireType === 1 ? 8 : 4;
-    else throw new RangeError(`a protobuf field has the unsupported wire type ${wireType}`);
+    else throw malformed(`a protobuf field has the unsupported wire type ${wireType}`);
   }
 
   #next(): number {
     const byte = this.#bytes[this.at];
-    if (byte === undefined) throw new RangeError('the protobuf message is truncated');
+    if (byte === undefined) throw malformed('the protobuf message is truncated');
     this.at += 1;
     return byte;
   }

@@ -109,7 +109,8 @@ export class WatchPool {
   }
 
   #drop(client: GrpcChannel): void {
-    const failure = new Error('Deadline exceeded after a ping');
+    // `classifyFailure` recognizes this text as a timeout.
+    const failure = new Error('no response on the watch connection');
     for (const stream of this.#connections.get(client) ?? []) stream.end(failure);
     this.#connections.delete(client);
     client.close();

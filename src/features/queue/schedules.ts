@@ -232,7 +232,7 @@ function nextAfter({ cron, timeZone }: Pattern, afterMs: number): number {
     fixedTimeRule: 'no-wildcard',
   } as const;
   const next = new Cron(cron, options).nextRun(new Date(afterMs));
-  if (next === null) throw new Error('The pattern does not match any future date.');
+  if (next === null) throw new Error('the pattern does not match any future date');
   return next.getTime();
 }
 

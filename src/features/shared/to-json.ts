@@ -114,7 +114,7 @@ class Copier {
     if (this.#copies.has(part)) return this.#copies.get(part);
     if (this.#path.length === levelsMax) {
       this.#path.length = 0;
-      throw new RangeError('it is nested more than 1,000 levels deep');
+      throw new RangeError('the data is nested more than 1,000 levels deep');
     }
     const kind = kindBehindProxy(part);
     if (kind === undefined) return part;

@@ -112,7 +112,7 @@ export function findStrayField(event: Fields): StrayField | undefined {
 /** Says what to do about a field that is not one of `names`. */
 export function unknownFieldAdvice(name: string, names: readonly string[]): string {
   const advice = "If the field cannot affect the result, remove it or move it into 'meta'.";
-  return `${suggestion(name, names) ?? 'The checker does not know it.'} ${advice}`;
+  return `${suggestion(name, names) ?? 'The checker does not recognize that field.'} ${advice}`;
 }
 
 /** Finds a field that the entries in a list must not have. Other items are skipped. */

@@ -107,7 +107,8 @@ function diskOrder({ node, fault }: OrderOf<'disk'>, cluster: LiveCluster): Oper
   if (cluster.options.dataDir === undefined) {
     throw new RaftError(
       'RAFT_INVALID_OPTION',
-      `Cannot inject a disk fault, because ${node} keeps its data in memory.`,
+      `Cannot inject a disk fault, because ${node} keeps its data in memory. ` +
+        'Disk faults need a cluster with a data directory.',
     );
   }
   // A node that stopped because of a disk fault gets a healthy disk when it restarts.

@@ -61,10 +61,10 @@ export function parseDocument(text: string): unknown {
         const before = text.slice(0, offset).trimEnd();
         if (token === '') throw invalid(before.length, 'the text ends unexpectedly');
         if (before.endsWith(',') && (token === '}' || token === ']')) {
-          throw invalid(before.length - 1, 'it has a trailing comma');
+          throw invalid(before.length - 1, 'the text has a trailing comma');
         }
         const lookalike = lookalikeIn(token.slice(0, 2));
-        if (lookalike !== undefined) throw invalid(offset, `it has ${lookalike}`);
+        if (lookalike !== undefined) throw invalid(offset, `the text has ${lookalike}`);
         const cause =
           causes[token.startsWith('#') ? 'InvalidCommentToken' : printParseErrorCode(code)];
         throw invalid(offset, cause ?? 'a comma or a bracket is missing or misplaced');

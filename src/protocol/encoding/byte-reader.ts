@@ -51,12 +51,12 @@ export class ByteReader {
   /** Throws unless all bytes were read. */
   finish(): void {
     if (this.at < this.end)
-      throw new Error(`it is followed by extra data of length ${this.end - this.at}`);
+      throw new Error(`the value is followed by extra data of length ${this.end - this.at}`);
   }
 
   /** Advances by `count` bytes, and returns the offset at which they begin. */
   skip(count: number): number {
-    if (count > this.end - this.at) throw new Error('it is truncated');
+    if (count > this.end - this.at) throw new Error('the value is truncated');
     this.at += count;
     return this.at - count;
   }
@@ -89,7 +89,7 @@ export class ByteReader {
       value += (byte & 0x7f) * weight;
       if (byte < 0x80) return value;
     }
-    throw new Error('a length or number in it has too many bytes');
+    throw new Error('a length or number in the value has too many bytes');
   }
 
   /** Reads a zigzag-encoded varint, in which 0, 1, 2, 3, 4 represent 0, -1, 1, -2, 2 and so on. */
@@ -163,9 +163,9 @@ export class ByteReader {
 
 /** Throws if an object is nested too deeply. The outermost object is at level 1. */
 export function checkLevel(level: number): void {
-  if (level > levelsMax) throw new Error(`it is nested more than ${levelsMax} levels deep`);
+  if (level > levelsMax) throw new Error(`the value is nested more than ${levelsMax} levels deep`);
 }
 
 export function unknownMark(mark: number): Error {
-  return new Error(`it contains the unknown type tag ${mark}`);
+  return new Error(`the value contains the unknown type tag ${mark}`);
 }

@@ -41,7 +41,7 @@ export function asKey(key: unknown): string | number {
 
 export function asString(part: unknown): string {
   if (typeof part === 'string') return part;
-  throw new Error(`it has an item of type ${typeof part} where a string is required`);
+  throw new Error(`the value has an item of type ${typeof part} where a string is required`);
 }
 
 /** Creates an array of holes without allocating memory for them. */
@@ -78,11 +78,11 @@ export function resizableBufferOf(maxByteLength: number, bytes: Uint8Array): Arr
 }
 
 function classOf<Class>(name: string | undefined): Class {
-  if (name === undefined) throw new Error('it contains an object of an unknown class');
+  if (name === undefined) throw new Error('the value contains an object of an unknown class');
   const found = Reflect.get(globalThis, name);
   if (found === undefined)
     throw new Error(
-      `it contains an instance of ${name}, which Node.js ${process.version} does not support`,
+      `the value contains an instance of ${name}, which Node.js ${process.version} does not support`,
     );
   return found;
 }

@@ -113,6 +113,7 @@ function readExtension(source: ByteReader, length: number): Date | undefined {
   const first = source.uint32();
   if (length === 4) return new Date(first * 1_000);
   if (length === 8) return new Date(source.uint32() * 1_000 + first / 4e6);
-  if (length !== 12) throw new Error(`a date in it has an invalid length of ${length} bytes`);
+  if (length !== 12)
+    throw new Error(`a date in the value has an invalid length of ${length} bytes`);
   return new Date(Number(source.view.getBigInt64(source.skip(8))) * 1_000 + first / 1e6);
 }

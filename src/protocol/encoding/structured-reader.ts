@@ -37,7 +37,7 @@ class StructuredReader {
     if (found < mark.reference) return readPrimitive(source, found);
     if (found === mark.reference) {
       const object = this.#objects[source.varint()];
-      if (object === undefined) throw new Error('it refers to an object that it does not contain');
+      if (object === undefined) throw new Error('the value has a reference to a missing object');
       return object;
     }
     checkLevel(level);

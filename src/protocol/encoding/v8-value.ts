@@ -26,7 +26,7 @@ export type RegExpClass = new (source: string, flags: string) => object;
 /** Decodes one value. Throws if the bytes are not in V8's wire format. */
 export function readV8Value(source: ByteReader, regExpClass: RegExpClass = RegExp): unknown {
   if (source.uint16() !== 0xff0f)
-    throw new Error("it is not in version 15 of V8's serialization format");
+    throw new Error("the value is not in version 15 of V8's serialization format");
   return new V8Reader(source, regExpClass).part(1);
 }
 
@@ -58,7 +58,7 @@ class V8Reader {
     if ('_0TFIUNZ"cS'.includes(tag)) return this.#primitive(tag);
     if (tag === '^') {
       const object = this.#objects[source.varint()];
-      if (object === undefined) throw new Error('it refers to an object that it does not contain');
+      if (object === undefined) throw new Error('the value has a reference to a missing object');
       return object;
     }
     checkLevel(level);

@@ -58,7 +58,7 @@ export function valueTooLarge(size: { byteLength: number; valueBytesMax: number 
     valueBytesMax === anyValueBytesMax
       ? `a value of at least ${byteLength} bytes; at most ${valueBytesMax} are allowed (valueBytesMax)`
       : `The value is too large: it has at least ${byteLength} bytes when encoded, and the limit ` +
-        `('valueBytesMax') is ${valueBytesMax}.`;
+        `('valueBytesMax') is ${valueBytesMax}. Split the value, or raise that limit.`;
   return new RaftError('RAFT_VALUE_TOO_LARGE', message, {
     details: { outcome: 'rejected', byteLength, valueBytesMax },
   });

@@ -31,7 +31,9 @@ export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | u
   const sink = storage.beginSnapshot({ index, term });
   for (const piece of wholeSnapshotOf(partial, memory)) sink.write(piece);
   if (sink.finish() === 'full')
-    throw new Error(`The storage has no space for the snapshot at index ${index}.`);
+    throw new Error(
+      `The node cannot restart, because its storage has no space for the snapshot at index ${index}.`,
+    );
 }
 
 /**
@@ -72,7 +74,10 @@ function* partsOf(storage: Storage, byteLength: number): Generator<Uint8Array> {
   for (let offset = 0; ; ) {
     const part = storage.snapshots.part({ index, term }, offset, byteLength);
     if (part === undefined)
-      throw new Error(`The snapshot at index ${index} is missing from the storage.`);
+      throw new Error(
+        `The node cannot load its state, because the snapshot at index ${index} is missing from ` +
+          'its storage. Replace the node with replaceNode().',
+      );
     offset += part.bytes.byteLength;
     yield part.bytes;
     if (part.isLast) return;

@@ -290,7 +290,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       }
     },
     finish: () => {
-      if (!isComplete) throw corruptSnapshot('its end is missing');
+      if (!isComplete) throw corruptSnapshot('the end of the data is missing');
       records.revision = metadata?.revision ?? 0;
       for (const part of parts) part.finish();
     },
@@ -300,7 +300,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
 function checkCount(found: number, { view, valueStart }: EntryReader): void {
   const written = view.getFloat64(valueStart, true);
   if (found !== written)
-    throw corruptSnapshot(`it contains ${found} entries, but ${written} were written`);
+    throw corruptSnapshot(`the data contains ${found} entries, but ${written} were written`);
 }
 
 /**
@@ -314,7 +314,7 @@ function machineNamed(name: string, machines: Machines): MachineHost {
   const configured = [...machines.keys()].map(label).join(', ') || 'none';
   const which = name === '' ? 'a custom state machine' : `the state machine '${name}'`;
   throw corruptSnapshot(
-    `it contains ${which}, which this cluster does not have (configured: ${configured})`,
+    `the data contains ${which}, which this cluster does not have (configured: ${configured})`,
     `Pass that state machine in the '${name === '' ? 'stateMachine' : 'machines'}' option.`,
   );
 }

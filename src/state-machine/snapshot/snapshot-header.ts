@@ -25,7 +25,7 @@ export function headerIn(parts: Iterable<Uint8Array>): Header {
     const header = feed(cursor, bytes);
     if (header !== undefined) return header;
   }
-  throw corruptSnapshot('its header is missing or incomplete');
+  throw corruptSnapshot('the header is missing or incomplete');
 }
 
 /**
@@ -47,7 +47,7 @@ export function* withoutMembership(parts: Iterable<Uint8Array>): Generator<Uint8
     if (membership === undefined) yield cursor.bytes;
     else yield Buffer.concat([...valuePieces([others]), cursor.bytes.subarray(cursor.at)]);
   }
-  if (!hasHeader) throw corruptSnapshot('its header is missing or incomplete');
+  if (!hasHeader) throw corruptSnapshot('the header is missing or incomplete');
 }
 
 /**
@@ -55,7 +55,8 @@ export function* withoutMembership(parts: Iterable<Uint8Array>): Generator<Uint8
  * bytes from the start of the snapshot.
  */
 function feed(cursor: PieceCursor, bytes: Uint8Array): Header | undefined {
-  if (cursor.left > headerBytesMax) throw corruptSnapshot('it does not start with a valid header');
+  if (cursor.left > headerBytesMax)
+    throw corruptSnapshot('the data does not start with a valid header');
   // Copy the chunk, because its memory is reused for the next one.
   cursor.add(Buffer.from(bytes));
   return readHeader(cursor);

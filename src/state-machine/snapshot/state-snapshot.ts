@@ -125,7 +125,7 @@ export function snapshotReaderOf(
         throw corruptSnapshot(
           cursor.left === 0
             ? 'it is truncated'
-            : `it is truncated (it ends ${cursor.left} bytes into a section)`,
+            : `the data is truncated (it ends ${cursor.left} bytes into a section)`,
         );
       }
       contents.finish();
@@ -146,10 +146,10 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   const header = Object(value) as Header;
   if (header.version >= versionMin && header.version <= version) return header;
   if (typeof header.version !== 'number')
-    throw corruptSnapshot('it does not start with a valid header');
+    throw corruptSnapshot('the data does not start with a valid header');
   throw corruptSnapshot(
-    `it has format version ${header.version}, but this release ` +
+    `the data has format version ${header.version}, but this release ` +
       `of balsa supports only versions ${versionMin} to ${version}`,
-    'Use the release that wrote it.',
+    'Use the release that wrote the snapshot.',
   );
 }

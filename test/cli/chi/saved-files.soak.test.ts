@@ -115,7 +115,7 @@ test('a difference that nobody can see is named', async (t) => {
 
   t.regex(
     stdout,
-    /whitespace differs.*\n.*normalization form.*\n.*colour codes.*\n.*end of text vs\. U\+00AD/,
+    /whitespace differs.*\n.*normalization form.*\n.*color codes.*\n.*end of text vs\. U\+00AD/,
   );
 });
 
@@ -126,5 +126,5 @@ test('balsa migrate reads options in their saved encoding, or rejects them with 
   const ended = await balsaHere(['migrate', '--from', file, '--to', 'x', '--to-options', file]);
 
   t.is(ended.exitCode, 2);
-  t.regex(ended.stderr, /Line 2 is not valid JSON: it has a trailing comma/);
+  t.regex(ended.stderr, /Line 2 is not valid JSON: the text has a trailing comma/);
 });

@@ -179,7 +179,7 @@ soak('a command that cannot be executed responds with the reason', async (t) => 
 
   t.deepEqual(noDisk, {
     isDone: false,
-    text: 'Cannot inject a disk fault, because n1 keeps its data in memory.',
+    text: 'Cannot inject a disk fault, because n1 keeps its data in memory. Disk faults need a cluster with a data directory.',
   });
   t.deepEqual(noNode, { isDone: false, text: "crash.node is 'n9'; expected one of n1, n2" });
   t.regex(noOrder.text, /^order is 'shout'; expected one of pause, /);

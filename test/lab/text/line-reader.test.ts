@@ -85,7 +85,7 @@ for (const [what, bytes, line, message] of unreadable) {
 }
 
 for (const [json, message] of [
-  ['{\n"password": “secret”}', /^Line 2 is not valid JSON: it has a curly quote \(“\)/],
+  ['{\n"password": “secret”}', /^Line 2 is not valid JSON: the text has a curly quote \(“\)/],
   ['{\n"password": "secret",\n}', /^Line 2 .* a trailing comma\.$/],
   ['{\n\n// secret\n}', /^Line 3 .* comments are not allowed\.$/],
   ['{\n"ca": "C:\\secret"}', /^Line 2 .* unescaped backslash\.$/],

@@ -41,7 +41,7 @@ export function atomOf(word: string): Json {
   if (/^[+-]?\d/.test(word)) return numberOf(word);
   if (/^##(?:-?Inf|NaN)$/.test(word)) return { '(float)': word };
   const lookalike = /[^ -~]/.test(word) ? lookalikeIn(word) : undefined;
-  if (lookalike !== undefined) throw new SyntaxError(`it has ${lookalike}`);
+  if (lookalike !== undefined) throw new SyntaxError(`the text has ${lookalike}`);
   if (keyword.test(word)) return word;
   if (symbol.test(word)) return { '(symbol)': word };
   throw invalid(word, word.startsWith(':') ? 'keyword' : 'symbol');

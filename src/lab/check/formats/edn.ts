@@ -66,10 +66,11 @@ class EdnReader {
 
   /** Reads the element that begins with the token `word`. */
   value(word: string, depth: number): Json {
-    if (depth > depthMax) throw new SyntaxError(`it is nested more than ${depthMax} levels deep`);
-    if (word === '') throw new SyntaxError('it ends unexpectedly');
+    if (depth > depthMax)
+      throw new SyntaxError(`the data is nested more than ${depthMax} levels deep`);
+    if (word === '') throw new SyntaxError('the text ends unexpectedly');
     if (word === ')' || word === ']' || word === '}') {
-      throw new SyntaxError(`it has ${word} where an element is expected`);
+      throw new SyntaxError(`the text has ${word} where an element is expected`);
     }
     const closer = word.length <= 2 ? closers.get(word) : undefined;
     if (closer !== undefined) {
@@ -80,7 +81,7 @@ class EdnReader {
     if (word[0] !== '#' || word[1] === '#') return atomOf(word);
     if (isTag(word)) return taggedOf(word, this.value(this.next(depth), depth + 1));
     const prefix = word.slice(2);
-    if (!/^#:[^:/]+$/.test(word)) throw new SyntaxError('it has a # that begins no valid tag');
+    if (!/^#:[^:/]+$/.test(word)) throw new SyntaxError('a # is not followed by a valid tag');
     if (this.#token() !== '{') throw new SyntaxError('a namespace is not followed by a map');
     const items = this.#items('}', depth + 1);
     return this.#mapOf(items.map((item, at) => (at % 2 === 0 ? qualified(item, prefix) : item)));
@@ -125,7 +126,7 @@ class EdnReader {
   #quote(item: Json): string {
     const text = canonicalJson(item);
     this.#quotedLeft -= text.length;
-    if (this.#quotedLeft < 0) throw new SyntaxError('its sets or map keys are nested too deeply');
+    if (this.#quotedLeft < 0) throw new SyntaxError('sets or map keys are nested too deeply');
     return text;
   }
 }

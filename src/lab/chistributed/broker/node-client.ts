@@ -38,7 +38,8 @@ const requestTimeoutMs = 2_000;
  * uses.
  */
 const noQuorumText = 'request timed out: no quorum or no leader';
-const inDoubtText = 'the leader was lost before it answered: the set may have been done or not';
+const inDoubtText =
+  'the leader was lost before it responded: the set may or may not have been applied';
 
 export class NodeClient {
   readonly #store: EmbeddedClient;

@@ -214,7 +214,7 @@ soak(
 
     const answer = await broker.answer(broker.set(leader, 'a', '1'));
 
-    t.regex(errorOf(answer), /may have been done or not/);
+    t.regex(errorOf(answer), /may or may not have been applied/);
     t.true(answer.atMs <= timeoutMs + 2_000);
   },
 );
