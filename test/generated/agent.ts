@@ -1,6 +1,6 @@
 /**
- * Makes the calls of a program in one client, and says how they ended. It imports nothing of
- * balsa, so it also runs beside another release.
+ * An agent executes a generated program's calls in one client, and reports their outcomes. It
+ * imports nothing from balsa, so it also works with other releases.
  */
 import type { Call } from './dice.js';
 
@@ -9,16 +9,16 @@ export interface Outcome {
   readonly endMs: number;
   readonly kind: 'ok' | 'rejected' | 'unknown';
   readonly result?: unknown;
-  /** Of the error. `aborted` and `thrown` are the program's own. */
+  /** The error code. `aborted` and `thrown` come from the program itself. */
   readonly code?: string;
   readonly message?: string;
-  /** What `settle()` has said of an unknown outcome. `endMs` is then the time of that answer. */
+  /** The result of `settle()` for an unknown outcome. `endMs` is then the time of that result. */
   readonly done?: boolean;
   /** `onRepeat` was called. */
   readonly isRepeat?: boolean;
 }
 
-/** What happens in a client between its calls, such as the start of a job. */
+/** Something that happens in a client outside of its calls, such as the start of a job. */
 export interface Event {
   readonly type: string;
   readonly handle: string;
@@ -26,7 +26,7 @@ export interface Event {
   readonly [field: string]: unknown;
 }
 
-/** What an agent works with. */
+/** The store, modules and open handles that an agent uses. */
 export interface Client {
   readonly store: unknown;
   /** What `balsa/queue` and `balsa/cache` export. */
@@ -39,7 +39,7 @@ export interface Client {
   readonly handles: Map<string, unknown>;
 }
 
-/** Makes one call. Its options are the real ones. */
+/** The function that executes each method. It receives real options, not their plain-data form. */
 export type Methods = Record<string, (client: Client, call: Call) => unknown>;
 
 /** All processes of a machine share this clock. */
@@ -61,7 +61,7 @@ export function perform(client: Client, methods: Methods, call: Call): Promise<O
   return outcomeOf(client, call.options, make);
 }
 
-/** `make` gets the real options. */
+/** Calls `make` with the real form of `options`, and records the outcome. */
 export async function outcomeOf(client: Client, options, make): Promise<Outcome> {
   const beginMs = nowMs();
   const repeat = {};
@@ -77,7 +77,7 @@ export async function outcomeOf(client: Client, options, make): Promise<Outcome>
   }
 }
 
-/** Plain data stands for signals, locks and callbacks. No options at all are the usual case. */
+/** Converts plain data to signals, locks and callbacks. Empty options become `undefined`. */
 function realOptions({ handles }: Client, options, repeat): object | undefined {
   if (Object.keys(options ?? {}).length === 0) return undefined;
   const { signal, lock, once } = options;

@@ -1,4 +1,7 @@
-/** The clients of a program, as the program sees them: in this thread, or in other processes. */
+/**
+ * Defines the interface to a generated program's clients, which run on this thread or in other
+ * processes.
+ */
 import { StoreCache } from '../../src/features/cache/cache.js';
 import { cacheLimits } from '../../src/features/cache/limits.js';
 import * as queues from '../../src/features/queue/index.js';
@@ -7,10 +10,10 @@ import type { Call } from './dice.js';
 import { methods } from './methods.js';
 import type { Stage } from './stage.js';
 
-/** The client that looks on. No fault is aimed at it. */
+/** The name of the client that only observes the store. No fault targets it. */
 export const observer = 'observer';
 
-/** Unlike the package, it accepts tiny limits. */
+/** Like `balsa/cache`, but accepts tiny internal limits. */
 const caches = {
   openCache: (store, name, options, limits) =>
     new StoreCache(store, name, options, { ...cacheLimits, ...limits }),
@@ -18,18 +21,20 @@ const caches = {
 
 export interface Listeners {
   onEvent(name: string, event: Event): void;
-  /** Nothing more comes from this client. Its next call starts a new one. */
+  /** Called when a client has crashed. The next call with its name starts a new client. */
   onCrash(name: string): void;
 }
 
 export interface Clients extends Omit<Stage, 'store' | 'run' | 'mayRefuse'> {
-  /** Some are of an earlier release. */
+  /** Whether some clients run an earlier release. */
   readonly isMixed?: boolean;
   /** Never settles if the client crashes first. */
   perform(name: string, call: Call): Promise<Outcome>;
-  /** False if the release of this client has no such call. Default: all are known. */
+  /** Whether this client's release supports the call. By default, all calls are supported. */
   knows?(name: string, call: Call): boolean;
-  /** Whether this client may refuse any call in this way, even without a fault. Default: no. */
+  /**
+   * Whether this client may fail any call with this error, even without a fault. Default: false.
+   */
   mayRefuse?(name: string, error: Pick<Outcome, 'code' | 'message'>): boolean;
 }
 

@@ -1,4 +1,7 @@
-/** The generated programs draw every public method and option, and leave each option out, too. */
+/**
+ * Tests that the generated programs can produce every public method and option, and also call each
+ * method without options.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
 import { cacheCalls } from './cache/calls.js';
@@ -11,7 +14,7 @@ const urlOf = (path: string) => new URL(`../../../${path}`, import.meta.url);
 const read = (path: string) => readFileSync(urlOf(path), 'utf8');
 const surface = read('test/releases/surface.txt').split('\n');
 
-/** The names in the lines of the public surface that begin like this. */
+/** Returns the names in the lines of surface.txt that begin with `start`. */
 const namesAfter = (start: string): string[] =>
   surface.filter((line) => line.startsWith(start)).map((line) => line.slice(start.length));
 
@@ -41,7 +44,7 @@ const tables: [Table<unknown>, unknown][] = [
   [machineCalls, { nodes: ['n1'] }],
 ];
 
-/** Each public row of the tables, with calls that it has drawn. */
+/** Each table row for a public method, with sample calls that it has generated. */
 const rows = tables.flatMap(([table, context]) => {
   const dice = Array.from({ length: 200 }, (_, seed) => new Dice(seed));
   return Object.values(table)
@@ -54,11 +57,11 @@ const implied = [
   ...['BalsaAtomic.commit', 'Job.finish', 'Job.snooze', 'PermanentError'],
   ...['Worker.on', 'Worker.once', 'Worker.off'],
 ];
-/** These do not change, and neither does `info`. */
+/** Read-only fields and `info`, which need no generated calls. */
 const fields =
   /^(?:(?:Queue|Cache)\.name|Job\.(?!finish|progress|snooze)\w+|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
 
-test('the generated programs draw every public method of a store, a queue, a cache and a machine', (t) => {
+test('the generated programs call every public method of a store, a queue, a cache and a state machine', (t) => {
   const types = [
     'BalsaStore',
     'BalsaAtomic',
@@ -87,7 +90,7 @@ test('the generated programs draw every public method of a store, a queue, a cac
   );
 });
 
-test('each method is drawn with each of its options, and without any', (t) => {
+test('each method is called with each of its options, and also without options', (t) => {
   const missing = rows.flatMap(({ member, types = [], calls }) => {
     const drawn = new Set(calls.flatMap(({ options }) => pathsOf(options)));
     const hasDefaults = calls.some(({ options }) => pathsOf(options).length === 0);
@@ -98,7 +101,7 @@ test('each method is drawn with each of its options, and without any', (t) => {
       ...types.flatMap(membersOf),
       ...(member?.match(/ttl|increment|cas|setMany/) ? inline : []),
     ];
-    // `bytesMax` is required, and is drawn as an argument.
+    // `bytesMax` is required, so it is generated as an argument.
     const isOption = (name: string) => !/^$|^bytesMax$|^onError\(/.test(name);
     const lacks = options.filter((name) => isOption(name) && !drawn.has(name));
     return [...lacks, ...(hasDefaults ? [] : ['its defaults'])].map((name) => `${member}: ${name}`);
@@ -107,7 +110,7 @@ test('each method is drawn with each of its options, and without any', (t) => {
   t.deepEqual(missing, []);
 });
 
-test('each public type of options belongs to a method that is drawn', (t) => {
+test('every public options type belongs to a method that the generated programs call', (t) => {
   const queueTypes = 'src/features/queue/types/';
   const declared = [
     'src/api/store-options.ts',

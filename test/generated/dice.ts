@@ -1,6 +1,6 @@
 /**
- * The random choices of a program. Each seed prefers some methods and options, and leaves others
- * out, so that rare ones meet each other (swarm testing).
+ * Makes the random choices of a generated program. Each seed favors some methods and options and
+ * omits others, so that rare ones are used together (swarm testing).
  */
 import { Prng } from '../../src/base/prng.js';
 
@@ -13,21 +13,23 @@ export interface Call {
   readonly steps?: readonly Call[];
   /** The lock, lease, watch, worker, job or cache that the call opens or works on. */
   readonly handle?: string;
-  /** Names the call in the events of its client. Later calls have higher ones. */
+  /** Identifies the call in its client's events. Later calls have higher numbers. */
   readonly serial?: number;
 }
 
-/** How to draw the calls of one method. */
+/** Describes how to generate the calls of one method. */
 export interface Row<Context> {
-  /** The public name, as test/releases/surface.txt has it. Absent if the call is the program's own. */
+  /**
+   * The method's name in test/releases/surface.txt. Absent for calls that are internal to the test.
+   */
   readonly member?: string;
   /** The public types of its options. */
   readonly types?: readonly string[];
-  /** How often it is drawn. Default 1. */
+  /** The method's relative frequency. Default 1. */
   readonly weight?: number;
-  /** No seed leaves it out, because the other calls need it. */
+  /** Whether every seed must include the method, because other calls depend on it. */
   readonly isVital?: boolean;
-  /** Returns nothing if the call makes no sense now. */
+  /** Generates a call, or returns `undefined` if the method makes no sense right now. */
   readonly draw: (dice: Dice, context: Context) => Omit<Call, 'method'> | undefined;
 }
 
@@ -41,18 +43,18 @@ export class Dice extends Prng {
   readonly #pairs = new Set<string>();
   #serial = 0;
 
-  /** A number that it has not given before. */
+  /** Returns a number that it has not returned before. */
   serial(): number {
     return ++this.#serial;
   }
 
-  /** The same pick in the whole seed. */
+  /** Picks from the list once, and returns the same choice for this name throughout the seed. */
   taste(name: string, list: readonly number[]): number {
     if (!this.#tastes.has(name)) this.#tastes.set(name, this.pick(list));
     return this.#tastes.get(name);
   }
 
-  /** `undefined` for an empty list. */
+  /** Picks an item, or returns `undefined` for an empty list. */
   any<T>(list: readonly T[]): T | undefined {
     return list.length > 0 ? this.pick(list) : undefined;
   }
@@ -61,7 +63,7 @@ export class Dice extends Prng {
     return Array.from({ length: this.pick(counts) }, draw);
   }
 
-  /** Some of these options. The others keep their defaults. */
+  /** Picks a random subset of these options. The others keep their defaults. */
   some(options: Record<string, () => unknown>): Record<string, unknown> {
     const drawn = Object.entries(options)
       .filter(([name]) => this.chance(this.taste(name, optionRates)))
@@ -69,13 +71,15 @@ export class Dice extends Prng {
     return Object.fromEntries(drawn.filter(([, value]) => value !== undefined));
   }
 
-  /** At most one of these options, which exclude each other. */
+  /** Picks at most one of these mutually exclusive options. */
   one(options: Record<string, () => unknown>): Record<string, unknown> {
     const drawn = this.any(Object.entries(this.some(options)));
     return Object.fromEntries(drawn ? [drawn] : []);
   }
 
-  /** What every call accepts. `signal` is the time of its abort: 0 is before the call. */
+  /**
+   * Picks a timeout and a signal. `signal` is the time of the abort, and 0 means before the call.
+   */
   bounds(timeout = 'timeoutMs'): Record<string, unknown> {
     return this.some({
       [timeout]: () => this.pick([1, 5, 5_000, 5_000, 12_000]),
@@ -100,8 +104,9 @@ export class Dice extends Prng {
   }
 
   /**
-   * Of some calls, each drawn with other tastes, the one with the most pairs of features that no
-   * call before it had (pairwise testing). Rare steps and options then meet within one call.
+   * Generates several calls with different preferences, and returns the one with the most pairs of
+   * features that no earlier call had (pairwise testing). This combines rare steps and options in
+   * one call.
    */
   newestCall<Context>(table: Table<Context>, context: Context): Call {
     const candidates = Array.from({ length: 12 }, () => {
@@ -117,7 +122,7 @@ export class Dice extends Prng {
   }
 }
 
-/** The names of options as test/releases/surface.txt has them, such as `once.key`. */
+/** Returns the options' names in the form of test/releases/surface.txt, such as `once.key`. */
 export function pathsOf(options: object = {}): string[] {
   return Object.entries(options).flatMap(([name, value]) => [
     name,

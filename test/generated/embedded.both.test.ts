@@ -1,4 +1,7 @@
-/** The generated programs on the embedded engine, under virtual time. */
+/**
+ * Tests the embedded store, in virtual time, with generated programs: random calls and faults whose
+ * results are checked against a reference model. `rounds.ts` explains how they work.
+ */
 import { seedsOf } from '../support/seeds.js';
 import { sized, times } from '../support/soak.js';
 import { runEmbedded } from './embedded.js';
@@ -12,7 +15,9 @@ const seeds = {
   machine: seedsOf('generated machine', { quick: 1, fresh: 2, full: 200 }),
 };
 
-/** Small batches keep a failure from hiding later seeds, and each test within the timeout of ava. */
+/**
+ * Small batches keep a failure from hiding later seeds, and keep each test within AVA's timeout.
+ */
 function batchesOf(all: number[]): number[][] {
   const size = Math.ceil(all.length / Math.ceil(all.length / 30));
   return all.flatMap((_, at) => (at % size === 0 ? [all.slice(at, at + size)] : []));
@@ -20,7 +25,7 @@ function batchesOf(all: number[]): number[][] {
 
 for (const [name, program] of Object.entries(raftPrograms)) {
   for (const [at, batch] of batchesOf(seeds[name]).entries()) {
-    const title = `embedded: random calls of a ${name} make progress, and fit the model @slow`;
+    const title = `random ${name} calls on an embedded store make progress and match the model @slow`;
     sized(at === 0 ? title : `${title}, from seed ${batch[0]} on`, async (t) => {
       const rounds = times(12, 40);
       let played = 0;

@@ -1,4 +1,4 @@
-/** One seed of a generated program on the embedded engine. The mutation tests run it, too. */
+/** Runs one seed of a generated program on an embedded store. The mutation tests also use it. */
 import { Prng } from '../../src/base/prng.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
 import { openSmallQueue } from '../support/small-limits.js';
@@ -7,7 +7,7 @@ import { urlsOf } from './machine/methods.js';
 import { type Plan, runProgram, storeSetupOf } from './rounds.js';
 import { changingStage, embeddedStage } from './stage.js';
 
-/** Every second seed makes some internal bounds tiny, and every third has `retry`. */
+/** Runs a seed. Every second seed uses tiny internal limits, and every third uses `retry`. */
 export async function runEmbedded(plan: Plan): Promise<History> {
   const { seed } = plan;
   const hasSmallLimits = seed % 2 === 0;
@@ -30,7 +30,7 @@ export async function runEmbedded(plan: Plan): Promise<History> {
     machines: urlsOf(machines),
     retry: seed % 3 === 0,
   };
-  // With tiny bounds, the observer reads a long queue in many small pages after each round.
+  // With tiny limits, the observer reads a long queue in many small pages after each round.
   const stepsMax = Math.max(1_000_000, 50_000 * plan.rounds);
   let history: History;
   await simulateEach({ ...options, stepsMax, faults: 'none', shrink: false }, async (sim) => {

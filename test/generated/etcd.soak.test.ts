@@ -1,4 +1,7 @@
-/** The generated programs on a real etcd. They keep the models, and the simulated etcd, honest. */
+/**
+ * Tests a real etcd with generated programs: random calls whose results are checked against a
+ * reference model. This also validates the models and the simulated etcd.
+ */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
 import { seedsOf } from '../support/seeds.js';
@@ -9,7 +12,7 @@ const etcd = etcdOfFile(quickEtcd);
 const seeds = seedsOf('generated on a real etcd', { quick: 1, full: 20 });
 
 for (const [feature, program] of Object.entries(programs)) {
-  soakWithEtcd(`a real etcd: random calls of a ${feature} fit the model`, async (t) => {
+  soakWithEtcd(`random ${feature} calls on a real etcd match the reference model`, async (t) => {
     for (const seed of seeds) {
       t.log(`seed ${seed}`);
       const { codec, valueBytesMax } = storeSetupOf({ seed, program });

@@ -1,4 +1,7 @@
-/** What has happened in a generated program, and how to tell a person about it. */
+/**
+ * Records the calls, events and rounds of a generated program, and formats them for failure
+ * reports.
+ */
 import { inspect } from 'node:util';
 import { type Event, nowMs, type Outcome } from './agent.js';
 import type { Call } from './dice.js';
@@ -10,18 +13,18 @@ export interface Made {
   readonly call: Call;
   readonly sentMs: number;
   outcome?: Outcome;
-  /** No request of it is under way after this time. Default: nobody knows. */
+  /** The time after which none of the call's requests can be in flight, if that is known. */
   lastMs?: number;
 }
 
 export interface Round {
   readonly beginMs: number;
   endMs: number;
-  /** A fault has begun in it. */
+  /** Whether a fault started in this round. */
   wasHurt?: boolean;
-  /** It has a fault other than the end of a client. */
+  /** Whether the round has a fault other than a client crash. */
   hasOutages?: boolean;
-  /** The effects of a fault may show in it. */
+  /** Whether the effects of a fault may be visible in this round. */
   hasFaults: boolean;
   readonly calls: Made[];
 }
@@ -30,7 +33,7 @@ export class History {
   readonly calls: Made[] = [];
   readonly events: (Event & { name: string })[] = [];
   readonly rounds: Round[] = [];
-  /** Add it to a time of `Date`, which is then off by up to 2 ms. */
+  /** The offset from `Date.now()` to `nowMs()`, accurate to 2 ms. */
   readonly dateToNowMs = nowMs() - Date.now();
   #ended: Made[] = [];
 
@@ -48,7 +51,7 @@ export class History {
     return this.round;
   }
 
-  /** The rounds in which a moment may lie. */
+  /** Returns the rounds that overlap an interval. */
   roundsAt({ sinceMs, untilMs }: Moment): Round[] {
     return this.rounds.filter(({ beginMs, endMs }) => beginMs <= untilMs && endMs > sinceMs);
   }
@@ -65,7 +68,7 @@ export class History {
     this.#ended.push(made);
   }
 
-  /** The calls that have ended since the last question. */
+  /** Returns the calls that have finished since this method was last called. */
   ended(): Made[] {
     return this.#ended.splice(0);
   }
@@ -82,7 +85,7 @@ export class History {
     }
   }
 
-  /** Throws, with what has happened in the round of a time. */
+  /** Throws an error that lists the calls and events of the round that contains `atMs`. */
   fail(what: string, atMs = nowMs()): never {
     const index = this.rounds.findLastIndex(({ beginMs }) => beginMs <= atMs);
     const { beginMs, endMs, calls, hasFaults } = this.rounds[Math.max(0, index)];
@@ -95,7 +98,7 @@ export class History {
     throw new Error([what, head, ...lines.slice(0, 80).map(([, line]) => line)].join('\n  '));
   }
 
-  /** Operations have a `made` or an `event` to show. */
+  /** Throws an error that describes where the search for a linearization got stuck. */
   failAt(subject: string, { state, next, last, isCut }: DeadEnd<unknown>): never {
     const list = (operations) =>
       operations.map(({ made, ...rest }) => `\n    ${made ? lineOf(made) : shown(rest)}`).join('');
@@ -104,7 +107,7 @@ export class History {
   }
 }
 
-/** When a call may take effect. After an unknown outcome, only `settle()` gives that an end. */
+/** Returns when a call may take effect. For an unknown outcome, only `settle()` sets an end. */
 export function timesOf({ sentMs, outcome, lastMs }: Made): Operation {
   const isOpen = !outcome || (outcome.kind === 'unknown' && outcome.done === undefined);
   const beginMs = outcome?.beginMs ?? sentMs;

@@ -8,7 +8,7 @@ export const messages = {
   otherCommand: /a different fingerprint|different arguments|another fingerprint/,
   serialGivenUp: /settle\(\) cancelled an earlier attempt|given this write up/,
   resultLost: /its result (?:is too large to return|cannot be returned|is lost)/,
-  /** Captures the id of the command that the journal machine has refused. */
+  /** Captures the id of the command for which the journal machine threw. */
   machineThrew: /threw(?: an error)?: refused (\d+)/,
   jobTimedOut: /^Job .* did not finish within|has not ended within/,
   jobLostWorker: /worker of this attempt/,

@@ -1,4 +1,7 @@
-/** All that an agent can do. A method is named by its feature, as in `queue.add`. */
+/**
+ * Collects all methods that an agent can execute. Each name includes its feature, as in
+ * `queue.add`.
+ */
 import type { Methods } from './agent.js';
 import { cacheMethods } from './cache/methods.js';
 import { machineMethods } from './machine/methods.js';

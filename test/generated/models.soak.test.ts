@@ -1,4 +1,7 @@
-/** A model that accepts too much would pass every seed. So each must refuse a falsified history. */
+/**
+ * Tests that the reference models reject falsified histories. A model that accepted too much would
+ * pass every seed and find no bugs.
+ */
 import test from 'ava';
 import { runEmbedded } from './embedded.js';
 import { programs } from './programs.js';
@@ -11,7 +14,7 @@ const changed = (field: string, change) => (outcome) =>
   };
 const rejected = { kind: 'rejected', code: 'RAFT_TIMEOUT', result: undefined };
 
-/** By method. Each returns what it changes in a good outcome, or nothing if it does not fit. */
+/** Each falsifies an outcome of one method, or returns a falsy value if it doesn't apply. */
 const lies = {
   store: {
     'an acknowledged write is rejected': [

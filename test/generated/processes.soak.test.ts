@@ -1,4 +1,7 @@
-/** The generated programs on real processes of one shared store. The `mixed` jobs mix releases. */
+/**
+ * Tests real processes that share a store with generated programs: random calls whose results are
+ * checked against a reference model. The `mixed` CI jobs run the same programs with two releases.
+ */
 import test from 'ava';
 import { seedsOf } from '../support/seeds.js';
 import { raftPrograms } from './programs.js';
@@ -8,12 +11,15 @@ const seeds = seedsOf('generated processes', { quick: 1, full: 10 });
 const checkouts = { older: thisCheckout, newer: thisCheckout, firstHost: 'newer' } as const;
 
 for (const [name, program] of Object.entries(raftPrograms)) {
-  test.serial(`processes: a ${name} fits the model under SIGKILL and SIGSTOP`, async (t) => {
-    for (const seed of seeds) {
-      t.log(`seed ${seed}`);
-      const { hosts } = await runMixed({ seed, rounds: 20, program, ...checkouts });
+  test.serial(
+    `random ${name} calls from several processes match the model under SIGKILL and SIGSTOP`,
+    async (t) => {
+      for (const seed of seeds) {
+        t.log(`seed ${seed}`);
+        const { hosts } = await runMixed({ seed, rounds: 20, program, ...checkouts });
 
-      t.true(hosts.length > 1);
-    }
-  });
+        t.true(hosts.length > 1);
+      }
+    },
+  );
 }

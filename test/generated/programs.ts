@@ -1,4 +1,4 @@
-/** The generated programs, by their feature. */
+/** Lists the generated programs by feature. */
 
 import { cacheProgram } from './cache/program.js';
 import { machineProgram } from './machine/program.js';
@@ -12,5 +12,5 @@ export const programs: Record<string, Plan['program']> = {
   cache: cacheProgram,
 };
 
-/** With those that etcd cannot run. */
+/** All programs, including those that can't run on etcd. */
 export const raftPrograms: typeof programs = { ...programs, machine: machineProgram };

@@ -1,7 +1,9 @@
 /**
- * Runs a generated program. A round makes a few random calls, and perhaps faults. Then the faults
- * end, and all that can go on must do so. No later call can hide a lost wake-up. After the last
- * round, a model must explain all that has happened.
+ * Runs a generated program, a random test that is checked against a reference model. Each round
+ * makes a few random calls, and may inject faults. The faults are then healed, and everything that
+ * can make progress must do so before the next round, so later calls can't hide a lost wake-up.
+ * This quiet state is called a rest. After the last round, the model must explain the whole
+ * history.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,25 +15,27 @@ import { History, lineOf, type Made, type Round } from './history.js';
 import { messages } from './messages.js';
 import type { Stage } from './stage.js';
 
-/** The part that is the feature's own. */
+/** The feature-specific part of a generated program. */
 export interface Program extends Listeners {
   readonly storesStacks?: boolean;
-  /** Where a call stands in a line. It makes progress while that changes. */
+  /** Describes a call's position in a queue. The call is making progress while this changes. */
   placeOf?(made: Made): string;
   begin(): Promise<void>;
-  /** Returns nothing if this client has to leave the call out. */
+  /** Generates a call, or returns `undefined` if this client must skip it. */
   draw(name: string): Call | undefined;
-  /** The model says when the call may fail in this way. */
+  /** Whether the model, rather than the round's faults, decides if this failure is allowed. */
   isOfModel(made: Made): boolean;
   /** Whether the call may wait for a later one, as `lock` does. */
   mayWait(made: Made): boolean;
-  /** What waits although it could go on. One that lasts must keep its words. */
+  /**
+   * Describes whatever is waiting although it could proceed. A lasting stall must keep its text.
+   */
   stalls(): Promise<string[]>;
   /** The open workers, each with the name of its client. */
   workers?(): readonly { readonly name: string }[];
-  /** Nothing is left to do in this round. Returns false if the program cannot go on. */
+  /** Called when the round is quiet. Returns false if the program cannot continue. */
   rest(): boolean;
-  /** May add rounds without faults. Each makes these calls, and ends when they have. */
+  /** Can add final rounds without faults. Each makes the given calls, and waits for them. */
   finish?(round: (calls: [string, Call][], restMs?: number) => Promise<Made[]>): Promise<void>;
   /** Throws unless the model explains the history. */
   verify(): Promise<void>;
@@ -50,7 +54,9 @@ export interface Run {
 export interface Plan {
   readonly seed: number;
   readonly rounds: number;
-  /** This round always has a fault, and a real host lives until then. Default: the middle one. */
+  /**
+   * The round that always has a fault. A real host survives until then. Default: the middle one.
+   */
   readonly faultRound?: number;
   readonly program: ((run: Run) => Program) & { drawStore?(prng: Prng): StoreSetup };
 }
@@ -60,7 +66,9 @@ export interface StoreSetup {
   readonly codec?: 'balsa' | 'json' | 'bytes';
   readonly valueBytesMax?: number;
   readonly storeBytesMax?: number;
-  /** Their URLs, as text. With them, the embedded engine takes many snapshots, and changes its members. */
+  /**
+   * State machine URLs. If set, the embedded store takes many snapshots and changes its members.
+   */
   readonly machines?: Readonly<Record<string, string>>;
 }
 
@@ -70,16 +78,18 @@ export function storeSetupOf({ seed, program }: Pick<Plan, 'seed' | 'program'>):
 
 export const names = ['a', 'b', 'c'];
 
-/** Most calls meet the one before them. */
+/** The gaps between calls. Most calls overlap the previous one. */
 const gapsMs = [0, 0, 0, 0, 1, 2, 5, 10, 30, 300];
 const restsMs = [100, 100, 100, 100, 100, 100, 1_500, 4_000];
-/** After a fault, a lease may run out, and a call may time out and be repeated after a backoff. */
+/** The time for a lease to expire after a fault, and for a call to time out and be retried. */
 const recoveryMs = { embedded: 15_000, etcd: 30_000 };
-/** Shorter than the default backoff of a job, and than the interval of any poll. */
+/**
+ * The deadline for progress, which is shorter than a job's default backoff and any poll interval.
+ */
 const progressMsMax = 700;
-/** Tiny bounds may make each read slow. Then a wait may take as long as so many of the observer's looks. */
+/** Tiny limits can make reads slow, so a wait may then last as long as this many observer reads. */
 const looksMax = 15;
-/** In real time, this is a hang. */
+/** In real time, a wait of this length counts as a hang. */
 const hangMs = 60_000;
 
 /** Resolves to the history. Rejects with what is wrong, and the calls that came before it. */
@@ -110,7 +120,7 @@ export async function runProgram(
     checkFailures(run, program);
     isGoingOn = program.rest();
     if (!clients.isEtcd || clients.isRealTime) continue;
-    // Most stores on etcd cannot settle a write, and each open one would double the search.
+    // Most etcd stores can't settle a write, and each unbounded write would double the search.
     for (const made of history.round.calls) if (made.outcome) made.lastMs = nowMs() + progressMsMax;
   }
   await program.finish?.((calls, restMs) => playGiven(run, program, calls, restMs));
@@ -118,7 +128,10 @@ export async function runProgram(
   return history;
 }
 
-/** A failed job stores its stack. With tiny pages, the paths in it would change the course of a seed. */
+/**
+ * Disables stack traces. Failed jobs store them, so with tiny pages, file paths would affect a
+ * seed.
+ */
 function withoutStacks(): Disposable {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
@@ -156,7 +169,7 @@ async function playRound(run: Run, program: Program, place: number): Promise<voi
   const mayHurt = !clients.isRealTime || place >= 0;
   const rate = mayHurt ? dice.taste('faults', [0, 0.05, 0.15]) : 0;
   const hasFaults = mustHurt || dice.chance(rate);
-  // In real time, nobody knows when the effects of a fault have ended.
+  // In real time, there is no way to tell when the effects of a fault have ended.
   const wasHurt = clients.isRealTime && history.round?.wasHurt;
   const round = Object.assign(history.nextRound(), wasHurt && { hasFaults: true });
   const faults = [];
@@ -209,8 +222,8 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
-    // With tiny limits, the reads of calls and workers wait in one line. If anything is late, measure
-    // that line and extend the deadline accordingly. Measure it again only if it was crowded.
+    // With tiny limits, calls and workers share one queue of reads. If anything is late, measure
+    // that queue and extend the deadline accordingly. Measure it again only if it was long.
     const isLate = clients.hasSmallLimits && lasting.length > 0;
     const late = isLate ? [...history.pending, ...(program.workers?.() ?? [])] : [];
     if (late.length > 0 && wasCrowded && lookMs >= graceEndMs) {
@@ -238,11 +251,11 @@ async function within(ms: number, stalls: Promise<string[]>): Promise<string[]> 
   return await Promise.race([stalls, late]).finally(() => timer.abort());
 }
 
-/** What a fault may do to a call. */
+/** The error codes that a fault may cause. */
 const codesOfFaults =
   /^RAFT_(?:TIMEOUT|NO_LEADER|NO_QUORUM|NODE_DOWN|LEASE_ENDED|COMPACTED|STOPPED|OVERLOADED|SESSION_EXPIRED)$/;
 
-/** Without a fault, a call fails only if it has asked for that. */
+/** Whether a failure is allowed. Without a fault, only a call's own options may make it fail. */
 export function isExcused(options, { kind, code, message }: Outcome, round: Round): boolean {
   const { signal, timeoutMs, callTimeoutMs, consistency } = options ?? {};
   if (code === 'aborted') return typeof signal === 'number';

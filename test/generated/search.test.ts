@@ -1,3 +1,4 @@
+/** Tests the linearizability search in `search.ts` on small histories of a register. */
 import test from 'ava';
 import { deadEndOf, type Model } from './search.js';
 
@@ -12,30 +13,45 @@ const get = (gets, beginMs, endMs) => ({ gets, beginMs, endMs, isRead: true });
 const first = set(1, 0, 9);
 
 const cases = {
-  'overlapping writes take either order': [true, set(1, 0, 9), set(2, 1, 8), get(1, 10, 11)],
-  'a write that has ended comes first': [false, set(1, 0, 1), set(2, 2, 8), get(1, 10, 11)],
-  'a named order holds within an overlap': [false, first, set(2, 1, 8, first), get(1, 10, 11)],
-  'reads do not go back': [false, set(1, 0, 9), get(1, 1, 2), get(0, 3, 4)],
-  'an open write may never happen': [true, set(1, 0, Infinity), get(0, 10, 11)],
-  'an open write may happen late': [true, set(1, 0, Infinity), get(0, 10, 11), get(1, 20, 21)],
-  'an open write happens once': [
+  'overlapping writes can take effect in either order': [
+    true,
+    set(1, 0, 9),
+    set(2, 1, 8),
+    get(1, 10, 11),
+  ],
+  'a completed write precedes a later write': [false, set(1, 0, 1), set(2, 2, 8), get(1, 10, 11)],
+  'an explicit order applies even to overlapping writes': [
+    false,
+    first,
+    set(2, 1, 8, first),
+    get(1, 10, 11),
+  ],
+  'a read cannot see an older value than an earlier read': [
+    false,
+    set(1, 0, 9),
+    get(1, 1, 2),
+    get(0, 3, 4),
+  ],
+  'an unfinished write may never take effect': [true, set(1, 0, Infinity), get(0, 10, 11)],
+  'an unfinished write may take effect late': [
+    true,
+    set(1, 0, Infinity),
+    get(0, 10, 11),
+    get(1, 20, 21),
+  ],
+  'an unfinished write takes effect at most once': [
     false,
     set(1, 0, Infinity),
     get(1, 1, 2),
     set(2, 3, 4),
     get(1, 5, 6),
   ],
-  'a step without a call happens in its time': [true, set(1, 0, 1), get(0, 99, 100)],
-  'a step without a call does not happen early': [
-    false,
-    set(1, 0, 1),
-    get(0, 98, 99),
-    get(0, 100, 101),
-  ],
+  'a value can expire once its time is reached': [true, set(1, 0, 1), get(0, 99, 100)],
+  'a value cannot expire early': [false, set(1, 0, 1), get(0, 98, 99), get(0, 100, 101)],
 };
 
 for (const [title, [hasOrder, ...operations]] of Object.entries(cases)) {
-  test(`the search for an order: ${title}`, (t) => {
+  test(`linearizability search: ${title}`, (t) => {
     t.is(deadEndOf(register, operations) === undefined, hasOrder);
   });
 }

@@ -1,14 +1,18 @@
-/** Looks for an order of concurrent operations that a model allows (linearizability). */
+/** Searches for an order of concurrent operations that a model allows (a linearization). */
 
 export interface Operation {
   readonly beginMs: number;
   /** `Infinity`: it may take effect at any later time, or never. */
   readonly endMs: number;
-  /** For one without an end: if it has not taken effect by then, it never does. */
+  /** For an operation without an end, the time after which it can no longer take effect. */
   readonly lastMs?: number;
-  /** Its caller has had no answer. Without an end, it has mostly not happened. */
+  /**
+   * Whether the caller got no response. Without an end, such an operation usually had no effect.
+   */
   readonly isUnknown?: boolean;
-  /** It changes no state. So it can be taken as soon as the model allows it. */
+  /**
+   * Whether the operation changes no state, so it can be applied as soon as the model allows it.
+   */
   readonly isRead?: boolean;
   /** Operations that come before it, although their times overlap. */
   readonly after?: readonly Operation[];
@@ -30,7 +34,7 @@ export interface Model<State> {
   isTooLate?(state: State, operation: Operation): boolean;
 }
 
-/** How far the search has come. None of the `next` operations leads on from there. */
+/** The furthest point that the search reached. None of the `next` operations can follow it. */
 export interface DeadEnd<State> {
   readonly state: State;
   readonly next: readonly Operation[];
@@ -45,10 +49,12 @@ interface Place<State> {
   readonly sinceMs: number;
 }
 
-/** An order that exists is found with hardly a step back. The rest is spent on one that does not. */
+/**
+ * A valid order needs little backtracking, so this limit mostly bounds the search when none exists.
+ */
 const visitsMax = 50_000;
 
-/** Returns nothing if there is such an order. */
+/** Returns where the search got stuck, or `undefined` if a valid order exists. */
 export function deadEndOf<State>(
   model: Model<State>,
   operations: readonly Operation[],
@@ -57,12 +63,14 @@ export function deadEndOf<State>(
   const taken = new Set<Operation>();
   const seen = new Set<string>();
   const awaited = new Set(sorted.flatMap(({ after = [] }) => after));
-  /** It need not happen, and no other one needs it. */
+  /** Whether an operation is optional: it need not take effect, and no other one depends on it. */
   const isSpare = (one: Operation) => one.endMs === Infinity && one.isUnknown && !awaited.has(one);
   const sparesSeen = new Map<string, { spares: Set<Operation>; sinceMs: number }[]>();
   let [deadEnd, fewest] = [undefined, Infinity];
 
-  /** The same place was reached no later, and with more spare operations left. */
+  /**
+   * Whether the same state was already reached no later, with at least as many optional operations.
+   */
   function isCovered({ state, sinceMs }: Place<State>, begun: Operation[]): boolean {
     const needed = begun.filter((one) => !isSpare(one)).map((one) => sorted.indexOf(one));
     const name = `${needed} ${JSON.stringify(state)}`;
@@ -73,7 +81,7 @@ export function deadEndOf<State>(
     return false;
   }
 
-  /** Yields each place that may follow. It goes on if that has led nowhere. */
+  /** Yields each possible next state. The search resumes the generator when it backtracks. */
   function* placesAfter(
     { state, sinceMs }: Place<State>,
     left: Operation[],
@@ -112,11 +120,11 @@ export function deadEndOf<State>(
     // Even a read lets time pass, and a worker can be lost only during a fault.
     for (const after of model.meanwhile(state, { sinceMs, untilMs }))
       yield { state: after, sinceMs };
-    // These come last, so that a place is first reached with most of them left.
+    // Optional writes come last, so that a state is first reached with most of them still unused.
     yield* placesBy(writes.filter(isSpare));
   }
 
-  // A long history would overflow the stack of a recursion.
+  // Use an explicit stack, because recursion would overflow on a long history.
   const path: Iterator<Place<State>>[] = [[{ state: model.initial, sinceMs: -Infinity }].values()];
   while (path.length > 0 && seen.size < visitsMax) {
     const { value: place } = path.at(-1).next();

@@ -1,4 +1,7 @@
-/** Where a generated program runs: an engine with its clients and its faults. */
+/**
+ * Defines a stage, the environment in which a generated program runs: an engine with its clients
+ * and faults.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
@@ -6,26 +9,26 @@ import type { Sim } from '../../src/lab/test/index.js';
 
 /** An engine whose clients live in this thread. */
 export interface Stage {
-  /** The test's own. No fault is aimed at it, and its calls wait. */
+  /** A store for the test itself. No fault targets it, and its calls retry. */
   readonly store: Store;
-  /** As `sim.run`: one client for each name. */
+  /** Like `sim.run`, with one client per name. */
   run<T>(name: string, work: (store: Store) => T | Promise<T>): Promise<T>;
-  /** Begins a random fault of the engine or of this client. Resolves when it has ended. */
+  /** Injects a random fault into the engine or this client, and resolves when it has healed. */
   hurt?(name: string): Promise<void>;
-  /** As `sim.crash`. */
+  /** Like `sim.crash`. */
   crash?(name: string): void;
-  /** What the option `node` may name. Default: it is not drawn. */
+  /** The values for the `node` option. By default, that option is not generated. */
   readonly nodes?: readonly string[];
   readonly isEtcd?: boolean;
-  /** Then no wait says anything about progress, unless it hangs. Default: time is virtual. */
+  /** Whether time is real, in which case only a hang counts as a lack of progress. */
   readonly isRealTime?: boolean;
-  /** Whether some bounds of the store are tiny, so that its calls may be slow. */
+  /** Whether some of the store's internal limits are tiny, which can make its calls slow. */
   readonly hasSmallLimits?: boolean;
-  /** Given if the store is so small that a program can fill it. */
+  /** Set if the store is small enough for a program to fill it. */
   readonly storeBytesMax?: number;
   /** As in `Clients`. */
   mayRefuse?(name: string, error: { code?: string }): boolean;
-  /** Default: that of `balsa/queue`. */
+  /** Overrides the `openQueue` of `balsa/queue`. */
   readonly openQueue?: (store: Store, name: string, options: object) => unknown;
 }
 
@@ -66,7 +69,9 @@ export function embeddedStage(sim: Sim): Stage {
   return { store: cluster, run, hurt, crash, nodes: hasLostNode ? [] : cluster.nodes };
 }
 
-/** The same, but some faults change the members or restart all nodes, unless a node is lost. */
+/**
+ * Like `embeddedStage`, but faults may also change members or restart all nodes, if none is lost.
+ */
 export function changingStage(sim: Sim): Stage {
   const stage = embeddedStage(sim);
   if (stage.nodes.length === 0) return stage;
@@ -82,7 +87,7 @@ export function changingStage(sim: Sim): Stage {
     ])();
     nodes.splice(0, nodes.length, ...cluster.nodes);
   }
-  // A change is refused while it would leave no majority, so it waits for the fault before it.
+  // A membership change needs a majority, so wait until the previous fault has healed.
   function hurt(name: string): Promise<void> {
     last = last.then(() => (prng.chance(0.5) ? change() : stage.hurt(name)));
     return last;

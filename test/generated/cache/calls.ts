@@ -1,12 +1,14 @@
-/** How to draw the calls of a cache. */
+/** Generates random cache calls and their options. */
 import type { Dice, Table } from '../dice.js';
 import { type ValueSpec, valueKinds } from './values.js';
 
 export interface Context {
-  /** The bound that most handles of the seed have. */
+  /** The size limit that most cache handles use in this seed. */
   readonly bytesMax: number;
   readonly valueBytesMax: number;
-  /** With tiny bounds of the store, large values and many tags would take too many steps. */
+  /**
+   * Whether the store has tiny internal limits, so large values and many tags would be too slow.
+   */
   readonly isSlow: boolean;
   /** Whether the store is small enough to be filled, and whether it is full now. */
   readonly canFill: boolean;
@@ -16,13 +18,13 @@ export interface Context {
   readonly isMixed: boolean;
 }
 
-/** What a load does. Without `ms` it returns at once, and no promise. */
+/** Describes a load function. Without `ms`, it returns synchronously. */
 export interface LoadSpec extends ValueSpec {
   readonly ms?: number | 'hangs';
   readonly throws?: boolean;
 }
 
-/** Some differ only where a hash, a prefix or an encoding might make them equal. */
+/** Unusual keys and tags. Some would collide under a careless hash, prefix or encoding. */
 const oddTexts = [
   ...['', '/', 'k0/', 'state', '"\n\u0000', '\ud800', '\udc00', '\ufffd', '😀'],
   ...['€'.repeat(200), 'x'.repeat(200), 'x'.repeat(201), `${'x'.repeat(3_000)}y`],
@@ -66,7 +68,7 @@ function entryOptions(dice: Dice, { isSlow }: Context): Record<string, unknown> 
   return { ...dice.some({ ttlMs: () => ttlMs(dice) }), ...(hasTags && { tags }) };
 }
 
-/** `tx` says how the transaction goes on after the call. */
+/** Picks options for a removal. `tx` selects how its transaction continues after the call. */
 function changeOptions(dice: Dice): Record<string, unknown> {
   const tx = () => dice.pick(['commits', 'waits', 'repeats', 'throws']);
   return { ...dice.bounds(), ...dice.some({ tx }) };
@@ -140,7 +142,7 @@ export const cacheCalls: Table<Context> = {
         loadWaitMs: () => dice.pick([10, 200, 2_000]),
       });
       return {
-        // The bound is required, so it is no option here.
+        // `bytesMax` is required, so it is generated as an argument.
         args: [Math.max(1_024, Math.floor(factor * bytesMax))],
         options: hasOptions ? { ...options, onError: true } : {},
       };

@@ -1,4 +1,7 @@
-/** The keys of a cache, as the observer's watch gives them, and what must hold at each revision. */
+/**
+ * Tracks a cache's stored keys from the observer's watch, and checks their invariants at each
+ * revision.
+ */
 
 import { kindOf } from '../../../src/features/cache/format/record.js';
 import { CacheSpace } from '../../../src/features/cache/format/space.js';
@@ -10,14 +13,14 @@ import { cacheName } from './methods.js';
 export const prefix = `balsa-cache/v1/${cacheName}/`;
 
 interface Stored {
-  /** As the store counts them. The cache's own sums have no part in this. */
+  /** The size as the store counts it, independently of the cache's own counters. */
   readonly bytes: number;
   readonly text: string;
   readonly leaseId?: string;
 }
 
 export class Directory {
-  /** By the key without its prefix. */
+  /** The stored records, by key without the cache's prefix. */
   readonly #keys = new Map<string, Stored>();
   readonly #space: CacheSpace;
 
@@ -43,7 +46,7 @@ export class Directory {
     return this.#sweepField(1) > 0;
   }
 
-  /** The number of entries that sweeps have evicted. */
+  /** The number of entries that eviction passes have evicted. */
   get evictions(): number {
     return this.#sweepField(3);
   }
@@ -52,7 +55,7 @@ export class Directory {
     return Number.parseInt(this.sweep?.slice(11 * at, 11 * (at + 1)) ?? '0', 36);
   }
 
-  /** It changes while a sweep runs. */
+  /** The state of the eviction pass, which changes as the pass makes progress. */
   get sweep(): string | undefined {
     return this.#keys.get('state-sweep')?.text;
   }
@@ -61,7 +64,7 @@ export class Directory {
     return [...this.#keys.keys()].filter((path) => path.startsWith('e')).length;
   }
 
-  /** By key, the lease of each claim of a load. */
+  /** The lease of each load lock, by key. */
   get claims(): Map<string, string> {
     const isClaim = ([path, { text }]) => path.startsWith('e') && kindOf(text) === 'l';
     const claims = [...this.#keys].filter(isClaim);
@@ -72,7 +75,7 @@ export class Directory {
     return this.#space.keys.entry(key);
   }
 
-  /** Returns the text of the new value, without a payload of bytes. */
+  /** Applies a change, and returns the text of the new value without its binary payload. */
   apply({ key, value, leaseId, expiresAt }): string | undefined {
     const path = key.slice(prefix.length);
     if (value === undefined) return void this.#keys.delete(path);
@@ -85,7 +88,7 @@ export class Directory {
     return text;
   }
 
-  /** What is inconsistent, if anything is. */
+  /** Describes an inconsistency, or returns `undefined` if there is none. */
   flaw(): string | undefined {
     const records = [...this.#keys].filter(([path]) => !path.startsWith('state'));
     const bytes = records.reduce((sum, [, one]) => sum + one.bytes, 0);

@@ -1,4 +1,4 @@
-/** How an agent makes the calls of `calls.ts`. */
+/** Executes the cache calls that `calls.ts` generates. */
 import { elsewhere } from '../../support/elsewhere.js';
 import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
@@ -6,13 +6,13 @@ import type { LoadSpec } from './calls.js';
 import { fingerprintOf, valueFrom } from './values.js';
 
 export const cacheName = 'pages';
-/** Of the keys that the program itself writes. */
+/** The prefix of the keys that the program writes directly. */
 export const ownPrefix = 'own/';
-/** `getOrLoad` counts its time in these, because a paused client has no timers. */
+/** `getOrLoad` is timed in timer ticks, so that the time a client spends paused doesn't count. */
 export const tickMs = 100;
 
 const fillPrefix = `${ownPrefix}fill/`;
-/** Their keys are next to those of the cache. */
+/** The names of other caches whose keys sort next to this cache's. */
 const neighbours = ['page', 'pages/e', 'pages0'];
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -29,7 +29,7 @@ function open({ store, caches, handles, emit }: Client, { handle, args, options 
   handles.set(handle, caches.openCache(told, cacheName, all, limits));
 }
 
-/** No call of a store lists its leases. */
+/** Wraps a store to report when leases open and end, because a store can't list its leases. */
 function withLeaseEvents(store, tell: (type: string, id: string) => void) {
   async function lease(options) {
     const opened = await store.lease(options);
@@ -49,7 +49,7 @@ function plain({ handles }: Client, { method, handle, args, options }: Call) {
 function set(client: Client, call: Call) {
   const value = valueFrom(call.args[1]);
   const result = plain(client, { ...call, args: [call.args[0], value] });
-  // The cache must have made its copy.
+  // Overwrite the bytes, to check that the cache has already copied them.
   if (value instanceof Uint8Array) value.fill(0);
   return result;
 }
@@ -74,7 +74,7 @@ function loadOf({ handles, emit }: Client, { handle, args }: Call): (key: string
   };
 }
 
-/** The error of a load is an answer. */
+/** Calls `getOrLoad`. An error from the load function is reported as a result. */
 async function getOrLoad(client: Client, call: Call) {
   let ticks = 0;
   const timer = setInterval(() => ticks++, tickMs);
@@ -94,7 +94,7 @@ function endLoads({ handles }: Client, { args: [isForGood] }: Call): void {
   for (const resolve of handles.get('hanging')?.splice(0) ?? []) resolve();
 }
 
-/** Makes a call that accepts `tx`. The event says that the commit is still to come. */
+/** Makes a call that accepts `tx`, and emits an event before the transaction commits. */
 function change(client: Client, call: Call) {
   const { store, emit } = client;
   const { tx: ending, ...options } = call.options ?? {};
@@ -114,7 +114,7 @@ function change(client: Client, call: Call) {
   });
 }
 
-/** Leaves about so many bytes free. */
+/** Fills the store, leaving about `freeBytes` free. */
 async function fillStore({ store }: Client, { args: [freeBytes], serial }: Call): Promise<void> {
   const spare = Array.from({ length: freeBytes / 500 }, (_, at) => `${fillPrefix}spare ${at}`);
   const isStored = (key: string, length: number) =>
@@ -127,13 +127,13 @@ async function fillStore({ store }: Client, { args: [freeBytes], serial }: Call)
   for (let [length, count, inRow] = [longest, 0, 0]; length > 1; count += 1) {
     inRow = (await isStored(`${fillPrefix}${serial}/${count}`, length)) ? inRow + 1 : 0;
     if (inRow === 0) length >>= 2;
-    // Another client has made room meanwhile.
+    // Another client has freed space in the meantime.
     if (inRow > 4) length = longest;
   }
   if (spare.length > 0) await store.deleteMany(spare);
 }
 
-/** Resolves to what the model must know of the store. */
+/** Prepares the store, and resolves to the settings that the model needs. */
 async function begin({ store, caches }: Client) {
   const absent = new Set();
   const get = (_, name) => (absent.has(name) ? undefined : store[name]?.bind(store));
@@ -141,7 +141,7 @@ async function begin({ store, caches }: Client) {
   for (const name of neighbours) {
     await caches.openCache(view, name, { bytesMax: 8_192 }).set('k0', 1, { tags: ['t0'] });
   }
-  // A report of these handles that a fault has delayed would look like a write of the cache.
+  // A delayed hit report from these handles would look like a write by the cache under test.
   absent.add('atomic');
   for (const key of ['k0', `balsa-cache/v1/${cacheName}`]) await store.set(key, filler(store, 1));
   const { codec, valueBytesMax } = store.info();

@@ -1,6 +1,6 @@
 /**
- * What the calls of a cache may return. A cache may forget, so there is no search for one order:
- * each result is compared with the writes and loads of its key.
+ * Checks the results of cache calls. A cache may evict any entry, so instead of searching for a
+ * linearization, the model compares each result with the writes and loads of its key.
  */
 import type { Clients } from '../clients.js';
 import { type History, lineOf, type Made } from '../history.js';
@@ -13,21 +13,21 @@ export interface Facts {
   readonly clients: Clients;
   readonly handles: ReadonlyMap<string, Handle>;
   readonly valueBytesMax: number;
-  /** From then on, the cache may have been short of room. */
+  /** The time from which the cache may have been short of space. */
   readonly crowdedMs: number;
-  /** By the serial of a value: until when the observer has seen it at its key. */
+  /** For each value's serial number, the last time at which the observer saw it stored. */
   readonly keptUntilMs: ReadonlyMap<number, number>;
-  /** From then on, the store may have lowered the bound. */
+  /** The time from which a full store may have lowered the cache's limit. */
   readonly filledMs: number;
 }
 
-/** `Date` has whole milliseconds. */
+/** A tolerance, because `Date` has a resolution of one millisecond. */
 const clockMs = 2;
 /** A timeout of `getOrLoad` may be an eighth late. */
 const lateness = 9 / 8;
-/** Two reads, a claim, a read after a lost claim, another claim, and the fill. */
+/** The most store calls in `getOrLoad`: two reads, a load lock, a reread, another lock, a write. */
 const storeWaitsMax = 6;
-/** For polls and commits. */
+/** The time allowed for polls and commits. */
 const overheadMs = 700;
 
 /** Throws if a result is wrong. */
@@ -40,7 +40,7 @@ export function verifyCalls(facts: Facts): void {
   }
 }
 
-/** For how long at least one of the loads has run between these times. */
+/** Returns how long at least one of the loads was running in the given interval. */
 function loadingMsOf(loads: readonly Source[], sinceMs: number, untilMs: number): number {
   let [totalMs, countedUntilMs] = [0, sinceMs];
   for (const load of loads.toSorted((one, other) => one.beginMs - other.beginMs)) {
@@ -87,7 +87,7 @@ class Model {
     return this.#facts.handles.get(call.handle);
   }
 
-  /** The writes and loads of its key that have its value, and have begun in time. */
+  /** Returns the writes and loads that could have produced a read's value. */
   #originsOf({ call, outcome }: Made): Source[] {
     const isOrigin = ({ value, beginMs, isLoad, made }: Source) =>
       value === outcome.result.value &&
@@ -134,7 +134,7 @@ class Model {
     return beginOf(read) > storedMs + ttlMs + clockMs && `it has expired: ${lineOf(made)}`;
   }
 
-  /** Nothing has kept a handle from using the store between these times. */
+  /** Whether no fault or error kept a handle from using the store in the given interval. */
   #isCalm(made: Made, sinceMs: number, untilMs: number): boolean {
     const { history, clients } = this.#facts;
     const rounds = history.roundsAt({ sinceMs, untilMs });
@@ -144,7 +144,7 @@ class Model {
     return !rounds.some(({ hasFaults }) => hasFaults) && !history.events.some(isError);
   }
 
-  /** Whether the cache must take the value of this call, if the store has room. */
+  /** Whether the cache must accept this call's value, provided that the store has space. */
   #fits(made: Made): boolean {
     const { handles, valueBytesMax } = this.#facts;
     const { args, options } = made.call;
@@ -157,7 +157,7 @@ class Model {
     return (hasCapacity || isPlain) && hasFewChunks && costOf(made) < bound / 4;
   }
 
-  /** Whether the key must have the entry of a source, or its claim, at some time of this call. */
+  /** Whether the source's entry, or its load lock, must exist at some time during the read. */
   #holds(source: Source, read: Made, untilMs: number, { ignoresOwnTags = false } = {}): boolean {
     const { made, isLoad, endMs, ttlMs } = source;
     const sinceMs = beginOf(made);
@@ -167,7 +167,7 @@ class Model {
     const tags = this.#sources.possibleTagsOf(source);
     const changes = this.#sources.changesOf({ ...source, tags }).filter(meets);
     if (changes.some(({ made: other }) => beginOf(other) <= untilMs)) return false;
-    // A call with a further tag misses the entry, and replaces it.
+    // A call with an additional tag misses the entry, and replaces it.
     const calls = [
       read,
       ...this.#sources.loadsDuring(source.key, sinceMs, untilMs).map((one) => one.made),
@@ -175,7 +175,7 @@ class Model {
     const lacks = (tag: string) =>
       !source.tags.includes(tag) && !this.#inheritedTagsOf(source).includes(tag);
     if (calls.some(({ call }) => call.options?.tags?.some(lacks))) return false;
-    // A fault of etcd may end a lease early, and with it a TTL.
+    // An etcd fault may revoke a lease early, which also ends a TTL early.
     const calmMs = this.#facts.clients.isEtcd && ttlMs < Infinity ? sinceMs : beginOf(read);
     if (!this.#isCalm(read, calmMs, untilMs)) return false;
     if (!isLoad) return made.outcome.result;
@@ -205,10 +205,10 @@ class Model {
     return inherited;
   }
 
-  /** For a call that has found no entry. Only a cache that is short of room may evict one. */
+  /** Checks a miss. A cache may evict an entry only when it is short of space. */
   #loss(read: Made, untilMs: number): string | undefined {
     const { crowdedMs, keptUntilMs, clients } = this.#facts;
-    // The observer hears of an eviction a little later.
+    // The observer sees an eviction a little later.
     const receivedMs = untilMs + overheadMs;
     const isPrompt =
       !clients.isRealTime && !clients.hasSmallLimits && this.#isCalm(read, untilMs, receivedMs);
@@ -234,7 +234,9 @@ class Model {
     return this.#loss(read, own.beginMs);
   }
 
-  /** Whatever the store does, a call waits only for its own load, and for a second one of its handle. */
+  /**
+   * Checks that, even under faults, a call waits only for its own load and one more on its handle.
+   */
   #delay(read: Made): string | undefined {
     const { history, clients } = this.#facts;
     if (clients.isRealTime) return undefined;
@@ -261,9 +263,9 @@ class Model {
   }
 
   /**
-   * On a healthy store, a call lasts no longer than two of the loads that it meets. In a crowded
-   * cache, its writes also wait for eviction, which `#delay` bounds. There, only the time in which a
-   * load of its key runs counts.
+   * Checks that, on a healthy store, a call lasts no longer than two of the loads that it overlaps.
+   * In a nearly full cache, writes also wait for eviction, which `#delay` checks, so only the time
+   * during which a load of the key runs is counted.
    */
   #thirdLoad(read: Made): string | undefined {
     const { clients, crowdedMs } = this.#facts;
@@ -294,7 +296,7 @@ class Model {
     if (bytesMax > this.#handleOf(made).bytesMax) return 'it keeps to a higher bound than its own';
     if (hitRatio !== (hits && hits / (hits + misses))) return 'its ratio is not that of its counts';
     if (evictions > 0 && endMs < crowdedMs) return 'the cache has evicted without need';
-    // A report may count twice if its outcome is unknown, or if it is still under way.
+    // A hit report may be counted twice if its outcome is unknown, or if it is still in flight.
     const isOther = ({ name, sentMs }: Made) =>
       name !== 'observer' && sentMs >= this.#sources.roundAt(made.sentMs).beginMs - 3_000;
     if (!this.#isCalm(made, history.rounds[0].beginMs, endMs)) return undefined;

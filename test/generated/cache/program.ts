@@ -1,4 +1,7 @@
-/** Random calls of one cache, through several handles with bounds of their own. */
+/**
+ * A generated program that makes random calls on one cache, through several handles with different
+ * size limits.
+ */
 
 import type { Prng } from '../../../src/base/prng.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
@@ -16,12 +19,12 @@ import { drawRace, type Step } from './races.js';
 import { beginOf, costOf, type Handle, handleOf } from './sources.js';
 
 const bounds = [1_024, 4_000, 4_000, 16_000, 16_000, 64_000, 2 ** 24, 2 ** 24, 2 ** 24];
-/** A handle closes its lease when it has had no claim for so long. */
+/** A handle closes its lease after it has held no load lock for this long. */
 const idleLeaseMs = 1_000;
-/** The bound of the newest handle holds for so long after its use. */
+/** How long the newest handle's size limit applies after the handle was last used. */
 const heldMs = 5_000;
 
-/** A shorter `storeWaitMs` may end within the commits of one step. */
+/** A `storeWaitMs` below this may expire during the commits of a single step. */
 const stepMs = 100;
 
 const isWrite = ({ call }: Made) => /^cache\.(?:set|getOrLoad)$/.test(call.method);
@@ -37,32 +40,34 @@ export const cacheProgram = Object.assign((run: Run): Program => new CacheProgra
 class CacheProgram implements Program {
   readonly #run: Run;
   readonly #handles = new Map<string, Handle>();
-  /** By client: the handle that it uses. */
+  /** The handle that each client currently uses. */
   readonly #current = new Map<string, string>();
-  /** By the serial of their value: the calls of `set` and `getOrLoad`. */
+  /** The `set` and `getOrLoad` calls, by the serial number of their value. */
   readonly #writes = new Map<number, Call>();
-  /** The clients of the loads that run, by their serial, and of the open leases, by their id. */
+  /** The client of each running load (by serial number) and of each open lease (by id). */
   readonly #loads = new Map<number, string>();
   readonly #leases = new Map<string, string>();
-  /** By the serial of a value without chunks: until when the observer has seen it at its key. */
+  /**
+   * For each unchunked value's serial number, the last time at which the observer saw it stored.
+   */
   readonly #keptUntilMs = new Map<number, number>();
   readonly #serialAt = new Map<string, number>();
   #store: { codec: string; valueBytesMax: number };
   #directory: Directory;
-  /** `undefined` once a compaction has overtaken it. */
+  /** The handle of the observer's watch, or `undefined` after a compaction has ended it. */
   #watch: string | undefined;
-  /** The bound that the keys must keep to now. */
+  /** The size limit that the stored keys must currently respect. */
   #bytesMax = 0;
   #loweredUntilMs = 0;
   #flaw: { what: string; atMs: number } | undefined;
-  /** The size of the cache when the current sweep began. */
+  /** The size of the cache when the current eviction pass began. */
   #sweptBytes = Infinity;
   #hasTakeover = false;
   #isFull = false;
   #hasTinyPages = false;
   #filledMs = Infinity;
   #isEnding = false;
-  /** The steps that the race has left, and the round of its last one. */
+  /** The remaining steps of the current race, and the round in which its last step ran. */
   #race: Step[] = [];
   #raceRound: unknown;
 
@@ -96,7 +101,7 @@ class CacheProgram implements Program {
       this.#serialAt.clear();
     }
     if (type !== 'changes') return;
-    // The values are large, and a failure has better things to show.
+    // Drop the event from the history, because its large values would clutter failure reports.
     this.#run.history.events.pop();
     this.#apply(event.revision, event.changes);
   }
@@ -121,7 +126,10 @@ class CacheProgram implements Program {
     );
   }
 
-  /** A sweep, a `clear` and a large value each take several commits, so a line of them takes long. */
+  /**
+   * Describes a call's progress. Evicting, clearing and writing a large value each take several
+   * commits, so a call that is queued behind them can take a long time.
+   */
   placeOf({ call }: Made): string {
     const { history, clients } = this.#run;
     const isLong = (made: Made) =>
@@ -137,7 +145,7 @@ class CacheProgram implements Program {
     return `, behind ${history.pending.filter(isAhead).length} calls of its handle${this.#sweepProgress()}`;
   }
 
-  /** A write may wait for a whole sweep. Tiny pages of the cache or of the store make that slow. */
+  /** A write may wait for a whole eviction pass, which is slow with tiny pages. */
   #sweepProgress(): string {
     const isSlow = this.#hasTinyPages || this.#run.clients.hasSmallLimits;
     return isSlow ? `, and the sweep ${this.#directory.sweep}` : '';
@@ -167,7 +175,7 @@ class CacheProgram implements Program {
     return true;
   }
 
-  /** When the faults and the loads have ended, each handle caches again, and nothing is left. */
+  /** Checks that, after the faults and loads, each handle caches again and nothing is left over. */
   async finish(
     round: (calls: [string, Call][], restMs?: number) => Promise<Made[]>,
   ): Promise<void> {
@@ -221,7 +229,7 @@ class CacheProgram implements Program {
     verifyCalls({ ...facts, filledMs: storeBytesMax < Infinity ? crowdedMs : filledMs });
   }
 
-  /** From then on, the cache may have been short of room. */
+  /** Returns the time from which the cache may have been short of space. */
   #crowdedMs(): number {
     const { storeBytesMax = Infinity } = this.#run.clients;
     let capacity =
@@ -233,7 +241,9 @@ class CacheProgram implements Program {
     return Math.min(this.#filledMs, crowding?.sentMs ?? Infinity);
   }
 
-  /** A claim that could not be removed ends with its lease, after the other loads of its handle. */
+  /**
+   * A load lock that could not be removed expires with its lease, after its handle's other loads.
+   */
   #isLoading(key: string): boolean {
     const { rounds, events } = this.#run.history;
     const hadTrouble =
@@ -266,7 +276,7 @@ class CacheProgram implements Program {
 
   #contextOf(name: string): Context {
     const { dice, clients } = this.#run;
-    // Only a store with `status()` tells a cache how much room it has.
+    // Only a store with `status()` tells a cache how much space it has.
     const fitsStore = (bytes: number) => clients.isRealTime || !(2 * bytes > clients.storeBytesMax);
     const hangs = ([serial, owner]) =>
       owner === name && this.#writes.get(serial).args[1].ms === 'hangs';
@@ -281,7 +291,7 @@ class CacheProgram implements Program {
     };
   }
 
-  /** Gives a call its handle, and notes what follows from it. */
+  /** Assigns a handle to a call, and records the call's consequences. */
   #prepare(name: string, drawn: Call): Call {
     const { dice } = this.#run;
     const { method, args } = drawn;
@@ -304,7 +314,7 @@ class CacheProgram implements Program {
     const small = Object.entries(limits).filter(
       ([limit, max]) => max !== cacheLimits[limit] && (mayBeSlow || !isOfPages(limit)),
     );
-    // Only `onError` tells the model what tiny limits have refused.
+    // The model learns only through `onError` which calls the tiny limits have rejected.
     const isSmall = small.length > 0 && drawn.options.onError && dice.chance(0.8);
     const call = isSmall ? { ...drawn, args: [...drawn.args, Object.fromEntries(small)] } : drawn;
     this.#hasTinyPages ||= isSmall && small.some(([limit]) => isOfPages(limit));
@@ -326,7 +336,7 @@ class CacheProgram implements Program {
       revision,
       entries.filter(({ key }) => key.startsWith(prefix)),
     );
-    // The sweeps before this revision are unknown.
+    // The eviction passes before this revision are unknown.
     if (!this.#directory.isEmpty) [this.#sweptBytes, this.#hasTakeover] = [Infinity, true];
     this.#watch = `${observer}${dice.serial()}`;
     await look('watch', [{ prefix: '' }], { options: { since: revision }, handle: this.#watch });
@@ -358,7 +368,7 @@ class CacheProgram implements Program {
     if (flaw) this.#flaw ??= { what: `the cache at revision ${revision}: ${flaw}`, atMs: nowMs() };
   }
 
-  /** After a takeover, an earlier sweep may still evict for the size that it found. */
+  /** After another handle takes over, the earlier pass may still evict for the size that it saw. */
   #noteEpoch(isTakeover: boolean): void {
     this.#hasTakeover ||= isTakeover;
     const { chargedBytes } = this.#directory;
@@ -385,7 +395,7 @@ class CacheProgram implements Program {
     return this.#sweptBytes > Math.min(0.82 * limit, 0.94 * limit - writeBytes);
   }
 
-  /** From the first value that the newest handle stores, its bound holds for all. */
+  /** Once the newest handle has stored a value, its size limit applies to all handles. */
   #noteRecord(key: string, text: string | undefined): void {
     const serial = Number(/v(\d+)~/.exec(text?.slice(0, 400))?.[1]);
     const call = this.#writes.get(serial);

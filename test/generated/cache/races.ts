@@ -1,11 +1,11 @@
 /**
- * A change that meets a running load. Single random calls seldom do all of this to one key, so a
- * seed also draws whole races. Each round makes the next step, beside its other calls.
+ * Generates races between a running load and a change to its key, which independent random calls
+ * seldom produce. Each round runs the next step of the race in addition to its other calls.
  */
 import type { Call, Dice } from '../dice.js';
 import { names } from '../rounds.js';
 
-/** Calls of one moment, each with its client. */
+/** Calls that start at the same time, each with the name of its client. */
 export type Step = readonly (readonly [string, Call])[];
 
 export function drawRace(dice: Dice, bytesMax: number): Step[] {

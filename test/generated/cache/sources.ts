@@ -1,4 +1,6 @@
-/** What the history says of the values of a cache: where each comes from, and what may end it. */
+/**
+ * Derives from the history where each cached value came from, and which calls may have removed it.
+ */
 import type { Call } from '../dice.js';
 import type { History, Made, Round } from '../history.js';
 import type { LoadSpec } from './calls.js';
@@ -15,28 +17,28 @@ export interface Handle {
   readonly hasSmallLimits: boolean;
 }
 
-/** A call that may end entries. It takes effect within these times, if at all. */
+/** A call that may remove entries. It takes effect within this interval, if at all. */
 export interface Change {
   readonly made: Made;
   readonly beginMs: number;
   readonly endMs: number;
 }
 
-/** A `set`, or a load that has begun. The times are those of the call, or of the load. */
+/** The origin of a value: a `set`, or a load that has started. The times are those of either. */
 export interface Source extends Change {
   readonly key: string;
   readonly spec: LoadSpec;
-  /** As an agent reports it. */
+  /** The value's fingerprint, as an agent reports it. */
   readonly value: string;
   readonly tags: readonly string[];
   /** 0 for an error or `undefined`, which must not be cached. */
   readonly ttlMs: number;
   readonly isLoad: boolean;
-  /** A load that has begun because that of another call took too long, or left no value. */
+  /** Whether the load started because another call's load took too long or left no value. */
   isSecond: boolean;
 }
 
-/** A write with an unknown outcome is not under way any more so long after its round. */
+/** How long after its round a write with an unknown outcome can still be in flight. */
 const lateMs = 700;
 const fingerprints = new WeakMap<LoadSpec, string>();
 
@@ -51,7 +53,7 @@ export function beginOf({ outcome, sentMs }: Made): number {
   return outcome?.beginMs ?? sentMs;
 }
 
-/** The most that a call of `set` or `getOrLoad` adds to the cache, with its claim and its tags. */
+/** Returns the most bytes that a `set` or `getOrLoad` adds, including its load lock and tags. */
 export function costOf({ call }: Made): number {
   const textBytes = (text: string) =>
     3 * (text.length > 200 ? 45 : Buffer.byteLength(JSON.stringify(text)));
@@ -90,13 +92,15 @@ export class Sources {
     for (const source of this.all) source.isSecond ||= source.isLoad && this.#isLetDown(source);
   }
 
-  /** Whether its call may have waited for the load of another handle, and then met a further one. */
+  /**
+   * Whether the call may have waited for another handle's load, and then found yet another load.
+   */
   #isLetDown({ made, key, beginMs }: Source): boolean {
     const met = this.loadsDuring(key, beginOf(made), beginMs).filter((one) => one.made !== made);
     return met.length > 1 && met.some((one) => one.made.call.handle !== made.call.handle);
   }
 
-  /** The loads that may have had a claim between these times. */
+  /** Returns the loads that may have held the key's load lock in the given interval. */
   loadsDuring(key: string, sinceMs: number, untilMs: number): Source[] {
     const endOf = ({ made, endMs }: Source) =>
       made.outcome?.kind === 'ok' ? made.outcome.endMs : endMs + lateMs;
@@ -113,7 +117,7 @@ export class Sources {
   possibleTagsOf(source: Source): readonly string[] {
     if (this.#possibleTags.has(source)) return this.#possibleTags.get(source);
     const tags = new Set(source.tags);
-    // A claim can outlive its call without a load, so this goes by the calls.
+    // A load lock can outlive a call that never loaded, so check calls rather than loads.
     const calls = this.#history.calls.filter(
       ({ call }) => /^cache\.(?:set|getOrLoad)$/.test(call.method) && call.args[0] === source.key,
     );
@@ -140,7 +144,7 @@ export class Sources {
     );
   }
 
-  /** The other calls that end the entry of a source, if they come after it. */
+  /** Returns the other calls that remove a source's entry if they take effect after it. */
   changesOf({ made, key, tags }: Pick<Source, 'made' | 'key' | 'tags'>): Change[] {
     return this.#changes.filter(({ made: other }) => {
       const { method, args } = other.call;

@@ -1,11 +1,14 @@
-/** The values of a cache, from plain data. Most are unique, so a read shows which write it has found. */
+/**
+ * Creates cache values from plain-data descriptions. Most values are unique, so a read reveals
+ * which write it has seen.
+ */
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 
 export interface ValueSpec {
   readonly kind: keyof typeof makers;
   readonly serial: number;
-  /** How many characters or bytes it has beside its serial. */
+  /** The number of characters or bytes, not counting the serial number. */
   readonly length: number;
 }
 
@@ -23,7 +26,7 @@ const makers = {
   json: (serial, length) => ({ list: [1.5, null, { is: true }], text: text(serial, length) }),
   cloned: (serial, length) =>
     new Map([[new Date(serial), [-0, 7n, Buffer.of(1), text(serial, length)]]]),
-  // Takes the place of `cloned` beside an earlier release.
+  // Replaces `cloned` when some clients run an earlier release.
   portable: (serial, length) =>
     new Map([[new Date(serial), [-0, 7n, Uint8Array.of(1), text(serial, length)]]]),
   number: (serial) => serial,
@@ -37,14 +40,14 @@ export function valueFrom({ kind, serial, length }: ValueSpec): unknown {
   return makers[kind](serial, length);
 }
 
-/** The least and the most bytes that a store needs for it, under any codec. */
+/** Returns the smallest and largest stored size of a value across all codecs. */
 export function bytesOf({ kind, length }: ValueSpec): { min: number; max: number } {
   if (/number|falsy|undefined/.test(kind)) return { min: 0, max: 30 };
   const factor = { escaped: 3, surrogate: 4 }[kind] ?? 1.4;
   return { min: length, max: 100 + factor * length };
 }
 
-/** Short, and equal only for equal values of the same class. */
+/** Returns a short string that is equal only for equal values of the same class. */
 export function fingerprintOf(value: unknown): string {
   const isBytes = value instanceof Uint8Array;
   const all = isBytes

@@ -1,4 +1,4 @@
-/** The calls of custom machines that a program draws. */
+/** Generates random calls of custom state machines. */
 import type { Dice, Table } from '../dice.js';
 
 export const machineNames = ['money', 'points'];
@@ -19,7 +19,7 @@ function argumentOf(dice: Dice) {
 }
 
 function onceOf(dice: Dice, id: number, machine: string) {
-  // Keys come again for a while, and a few of them for ever.
+  // Most idempotency keys recur for a while, and a few recur forever.
   const number = dice.pick([1, 2 + (id >> 3), 2 + (id >> 2), 2 + (id >> 4)]);
   if (dice.chance(0.15)) return { session: machine, serial: number };
   const key = `order/${number}`;

@@ -1,4 +1,7 @@
-/** How an agent calls a custom machine. `handle` is its name. */
+/**
+ * Executes the state machine calls that `calls.ts` generates. A call's `handle` is the state
+ * machine's name.
+ */
 import type { Methods } from '../agent.js';
 
 export const machineMethods: Methods = {
@@ -24,7 +27,7 @@ function withPlace(error): never {
   throw error;
 }
 
-/** The option `machines` for those of a `StoreSetup`. */
+/** Converts the `machines` of a `StoreSetup` to the store's `machines` option. */
 export function urlsOf(machines: Readonly<Record<string, string>> = {}): Record<string, URL> {
   return Object.fromEntries(Object.entries(machines).map(([name, href]) => [name, new URL(href)]));
 }

@@ -1,4 +1,7 @@
-/** What the calls of one machine may do. Its rows are the order, so nothing is searched. */
+/**
+ * Checks the results of one state machine's calls. The machine records the order of its commands,
+ * so no search for a linearization is needed.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Clients } from '../clients.js';
@@ -12,7 +15,7 @@ interface Applied {
   readonly made: Made;
 }
 
-/** The store rounds a deadline, and a program its times. */
+/** A tolerance, because the store rounds deadlines and the program rounds its times. */
 const slackMs = 20;
 
 type Releases = Pick<Clients, 'isMixed'>;
@@ -91,7 +94,7 @@ function problemOfSubmit(made: Made, applied: Applied[], releases: Releases): st
   return onceOf(made)?.onRepeat && isRepeat !== !own ? 'onRepeat is wrong' : undefined;
 }
 
-/** A command that throws uses its key up, although the machine has no row of it. */
+/** Checks an error. A command that throws uses up its idempotency key, but leaves no row. */
 function problemOfError(made: Made, calls: Made[]): string | undefined {
   const { message = '' } = made.outcome;
   const firsts = calls.filter((one) => mayRepeat(made, one));

@@ -1,4 +1,7 @@
-/** A program of two custom machines, beside snapshots and changes of members. */
+/**
+ * A generated program that calls two custom state machines while the cluster takes snapshots and
+ * changes its members.
+ */
 
 import type { Made } from '../history.js';
 import { messages } from '../messages.js';
@@ -6,7 +9,10 @@ import type { Plan, Program, Run } from '../rounds.js';
 import { machineCalls, machineNames, valueBytesMax } from './calls.js';
 import { verifyMachine } from './model.js';
 
-/** A function, because the bundle for other hosts loads this module, and has no `import.meta.url`. */
+/**
+ * A function, because the bundle for other test runners loads this module without
+ * `import.meta.url`.
+ */
 const machineUrl = () => new URL('fixtures/journal-machine.js', import.meta.url).href;
 
 function programOf({ dice, clients, history, look }: Run): Program {
@@ -16,7 +22,7 @@ function programOf({ dice, clients, history, look }: Run): Program {
     if (code === 'RAFT_UNKNOWN_NODE') return hasFaults;
     if (code === 'RAFT_INVALID_OPTION')
       return (options.lock ? messages.lockOnMachine : messages.otherCommand).test(message);
-    // `settle()` gives a serial number up, and tiny bounds drop the answers of a named session.
+    // `settle()` can cancel a serial number, and tiny limits drop a named session's stored results.
     if (code === 'RAFT_SESSION_EXPIRED') {
       const isGivenUp = messages.serialGivenUp.test(message);
       return Boolean(options.once?.session) && (isGivenUp || clients.hasSmallLimits);
@@ -30,7 +36,7 @@ function programOf({ dice, clients, history, look }: Run): Program {
   }
   return {
     isOfModel,
-    // This starts the process of the observer, which hosts when all others have ended.
+    // This starts the observer's process, which becomes the host when all others have exited.
     begin: async () => void (await look('has', ['begins'])),
     draw(name) {
       const call = dice.call(machineCalls, { nodes });

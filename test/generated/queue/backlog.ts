@@ -1,7 +1,7 @@
 /**
- * A backlog that up to a dozen workers drain: in a full store, under limits, across a step of the
- * wall clock, and on etcd. The model of single jobs has one clock and counts no costs, so these
- * seeds have checks of their own.
+ * Generates and checks runs in which up to twelve workers drain a backlog: in a full store, under
+ * limits, across a jump of the wall clock, and on etcd. These need separate checks, because the job
+ * model assumes a single clock and doesn't measure costs.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,7 +15,7 @@ import { nowMs } from '../agent.js';
 
 const hourMs = 3_600_000;
 const storeBytesMax = 2 ** 18;
-/** What the first part of the reserve has in a small store. */
+/** The size of the first part of a small store's reserved space. */
 const reserveBytes = 2 ** 20;
 
 /** A throttled worker that has started no job for 6 s starts the next one within this time. */
@@ -39,12 +39,14 @@ function drawBacklog(seed: number) {
     ending: prng.pick(['returns', 'returns', 'finishes', 'throws once', 'throws always']),
     isKept: prng.chance(0.5),
     stepMs: prng.pick([0, 0, -hourMs, -50_000, hourMs]),
-    /** Between the starts of two workers. */
+    /** The time between the starts of two workers. */
     gapMs: prng.pick([0, 0, 40]),
   };
 }
 
-/** Throws if a promise is broken. Resolves to the time and the commits that the workers have needed. */
+/**
+ * Throws if a guarantee is violated. Resolves to the time and the commits that the workers took.
+ */
 export async function runBacklog(seed: number, given: Partial<Backlog> = {}) {
   const plan = { ...drawBacklog(seed), ...given };
   const options = { seeds: [seed], faults: 'none', shrink: false, size: 1, stepsMax: 5_000_000 };
@@ -80,7 +82,7 @@ async function addJobs(
   await Promise.all(Array.from({ length: jobs }, (_, at) => queue.add(at, optionsOf(at))));
 }
 
-/** With `reserveBytes`, it also uses up the first part of the reserve. */
+/** Fills the store. With `reserveBytes`, it also uses up the first part of the reserved space. */
 export async function fill(store, reserveBytes: number | undefined): Promise<void> {
   const isStored = (key: string, bytes: number) =>
     store
@@ -104,7 +106,7 @@ export async function exhaustReserve(store, askedBytes = reserveBytes): Promise<
     for (let at = 0; await isStored(`~${askedBytes}/${bytes}/${at}`, bytes); at += 1);
 }
 
-/** The same store, which counts its atomic writes. */
+/** Wraps a store to count its atomic writes. */
 function counting(store, cost: { commits: number }) {
   const atomic = () => {
     const write = store.atomic();
@@ -185,7 +187,7 @@ async function checkStall(store, { isKept, ending }: Backlog): Promise<void> {
 function checkRuns(runs, { jobs, limits, stepMs }: Backlog, retries: number): void {
   const { activeMax = Infinity, startsMax, windowMs } = limits;
   assert.equal(runs.length, jobs + retries);
-  // A window that a step of the clock has cut in two may have the starts of both.
+  // A window that a clock jump has split may contain the starts of two windows.
   const most = stepMs === 0 ? startsMax : 2 * startsMax;
   for (const [at, { data, group, beginMs }] of runs.entries()) {
     const before = runs.slice(0, at);

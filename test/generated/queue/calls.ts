@@ -1,36 +1,39 @@
-/** Draws the calls of a queue, of its workers and of their handlers, with their options. */
+/**
+ * Generates random calls of a queue, its workers and their handlers, with their options. A "rest"
+ * is the quiet state at the end of a round.
+ */
 import type { Dice, Row, Table } from '../dice.js';
 import { storeCalls } from '../store/calls.js';
 
 /** The data of a job. It tells the model which job it is, and the handler what to do. */
 export interface Data {
-  /** No other job has it. */
+  /** A unique identifier of the job. */
   readonly token: string;
-  /** Jobs with one id follow each other under one key. Else it is the token. */
+  /** The model's key for the job. Jobs with the same id share it. Otherwise it equals `token`. */
   readonly key: string;
   readonly options: Record<string, number | string>;
-  /** Without it, the handler runs until the call `job.end`. */
+  /** How and when the handler ends. By default, it runs until the program calls `job.end`. */
   readonly ending?: Ending & { readonly afterMs: number };
   readonly padding?: string;
 }
 
 /** How a handler ends. */
 export interface Ending {
-  /** It calls `job.finish` first. `next` is a job that it adds there, under its own id. */
+  /** Makes the handler call `job.finish` first, where it adds the job `next` with its own id. */
   readonly finish?: { readonly options: object; readonly throws?: true; readonly next?: Data };
-  /** It works for so long after `finish`. */
+  /** How long the handler keeps running after `finish`. */
   readonly lingerMs?: number;
-  /** So many calls of `job.progress` come first. It awaits them if they are two. */
+  /** The number of `job.progress` calls that come first. If it is 2, the handler awaits them. */
   readonly progress?: number;
   readonly throws: boolean;
-  /** What it throws is a `PermanentError`. */
+  /** Whether the thrown error is a `PermanentError`. */
   readonly isPermanent?: true;
   readonly snoozeMs?: number;
-  /** Default: the name of its run. */
+  /** What the handler returns. By default, it is the name of the run. */
   readonly returns?: 'nothing' | 'too large' | 'no value';
 }
 
-/** What the program knows when a client draws a call. */
+/** The state that is available when a client generates a call. */
 export interface Context {
   /** The latest ids, each with its key. */
   readonly ids: readonly (readonly [id: string, key: string])[];
@@ -40,9 +43,9 @@ export interface Context {
   readonly backlog: number;
   /** The open workers of all clients. */
   readonly workerCount: number;
-  /** At the last rest. */
+  /** Whether the queue was paused at the last rest. */
   readonly isPaused: boolean;
-  /** Of this client. */
+  /** This client's workers and running handlers. */
   readonly workers: readonly string[];
   readonly running: readonly string[];
   /** The `next` of the latest pages, each with its state. */
@@ -54,17 +57,19 @@ export const paddingMax = 20_000;
 export const scheduleNames = ['s', 't'];
 export const periodsMs = { '*/4 * * * * *': 4_000, '*/20 * * * * *': 20_000, '@hourly': 3_600_000 };
 
-/** One seed of five has long groups and few workers, so that the order of starts shows. */
+/** One seed in five has long groups and few workers, which makes the start order observable. */
 const isOfLines = (dice: Dice) => dice.taste('lines', [0, 0, 0, 0, 1]) === 1;
 
-/** A third of the other seeds have none of the features that are asked for here, and most have a few. */
+/**
+ * Whether this seed uses a feature. Some seeds use none of the optional ones, and most use a few.
+ */
 export function has(dice: Dice, feature: string): boolean {
   if (isOfLines(dice)) return /^(?:group|replace|cancel|limits|pause|keepMs)$/.test(feature);
   const share = dice.taste('features', [6, 3, 2, 2, 0, 0]);
   return dice.taste(`has ${feature}`, [1, 2, 3, 4, 5, 6]) <= share;
 }
 
-/** As `dice.some`. Each option is a feature, and a seed that has one uses it often. */
+/** Like `dice.some`, but each option is a feature, which a seed uses either often or never. */
 function featured(dice: Dice, options: Record<string, () => unknown>): Record<string, unknown> {
   const drawn = Object.entries(options).filter(
     ([name]) => has(dice, name) && dice.chance(dice.taste(name, [0.2, 0.5, 0.9])),
@@ -130,7 +135,7 @@ function dataOf(dice: Dice, options, hasNext = true): Data {
   return { token, key: token, options, ...(endsByItself && { ending }), ...padding };
 }
 
-/** `tx` says how the transaction ends. */
+/** The `tx` option selects whether the transaction commits or throws. */
 const txOption = (dice: Dice) => ({ tx: () => dice.pick(['commits', 'commits', 'throws']) });
 
 function addCallOptions(dice: Dice) {
@@ -181,7 +186,7 @@ function withWorker(member: string, weight: number, draw: Row<Context>['draw']):
   };
 }
 
-/** Most seeds have about as many jobs as slots. Then workers are now busy and now idle. */
+/** Most seeds keep about as many jobs as slots, so workers alternate between busy and idle. */
 const isEnough = (dice: Dice, backlog: number) =>
   backlog > dice.taste('backlog', isOfLines(dice) ? [8] : [0, 1, 3, 30]) && dice.chance(0.9);
 
@@ -225,7 +230,7 @@ export const queueCalls: Table<Context> = {
         concurrency: () => dice.pick([1, 2, 2, 8]),
         leaseTtlMs: () => dice.pick([2_000, 5_000]),
       });
-      // Its listeners may read the job of each event.
+      // In some seeds, the worker's listeners read the job of each event.
       const args = [{ isReading: dice.taste('listeners', [0, 1]) === 1 }];
       return { args, options, handle: `worker-${dice.serial()}` };
     },
@@ -288,7 +293,7 @@ export const queueCalls: Table<Context> = {
         after: () => dice.any(cursors),
       });
       const page = { ...dice.some({ limit: () => dice.int(1, 2) }), ...(after && { after }) };
-      // A draw of its own would give every seed that has once failed another program.
+      // Derived from `limit`, because a new random choice would change every seed that found a bug.
       const order = page.limit === 2 && { reverse: true };
       return { args: [state], options: { ...dice.bounds(), ...page, ...order } };
     },
@@ -309,7 +314,7 @@ export const queueCalls: Table<Context> = {
       const isLong = own.overlap === 'skip' && dice.chance(0.7);
       const ending = isLong ? undefined : { throws: dice.chance(0.2), afterMs: 0 };
       const zone = dice.some({ timeZone: () => dice.pick(['UTC', 'Europe/Berlin']) });
-      // Only its data tells the options of a job.
+      // The model learns a job's options only from its data.
       const job = dice.chance(0.8) && { ...own, data: { ...dataOf(dice, own), ending } };
       const args = [dice.pick(scheduleNames), dice.pick(Object.keys(periodsMs))];
       return { args, options: { ...job, ...zone, ...dice.bounds('callTimeoutMs') } };
@@ -319,7 +324,7 @@ export const queueCalls: Table<Context> = {
   'queue.schedules': bounded('Queue.schedules', 0.2),
 };
 
-/** The first call of each client. All have the same options. */
+/** The first call of each client, which opens the queue. All clients use the same options. */
 export const openCalls: Table<undefined> = {
   openQueue: {
     member: 'openQueue',

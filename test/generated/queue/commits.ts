@@ -1,6 +1,6 @@
 /**
- * Follows the commits of the store under virtual time. So it sees each claim, with the rules and
- * the jobs of that revision, whatever calls and faults the round has.
+ * Watches the store's commits in virtual time, and checks each claim against the queue's settings
+ * and jobs at that revision, regardless of the round's calls and faults.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -23,14 +23,14 @@ const range = { prefix: 'balsa-queue/' };
 
 export class Commits {
   #fault: string | undefined;
-  /** By rank: the claims that are wrong if their job starts, instead of being put back. */
+  /** Claims that are wrong if their job starts instead of being returned, by the job's rank. */
   readonly #tentative = new Map();
   readonly #run: Run;
   readonly #records: RecordCodec;
   readonly #entries = new Map();
-  /** By group: the revision of the last change of its line or its turn. */
+  /** For each group, the revision at which its waiting or admitted jobs last changed. */
   readonly #changedAt = new Map<string, number>();
-  /** By worker: the revision of its last claim. */
+  /** For each worker, the revision of its last claim. */
   readonly #claimedAt = new Map<string, number>();
   /** The jobs of the last three claims. */
   #row = [];
@@ -42,7 +42,7 @@ export class Commits {
     void this.#follow();
   }
 
-  /** The first thing that was wrong. */
+  /** The first violation that was found. */
   get fault(): string | undefined {
     const { events } = this.#run.history;
     const started = [...this.#tentative.values()].find(({ job }) =>
@@ -58,13 +58,15 @@ export class Commits {
     this.#ended.abort();
   }
 
-  /** How many starts the queue has noted for later than this time of `Date`. */
+  /** Returns how many starts the queue has recorded after the wall clock time `ms`. */
   startsAfter(ms: number): number {
     const starts = this.#valueOf(startsCopyKeyOf(queueName)) ?? [];
     return starts.reduce((sum, [atMs, count]) => sum + (atMs > ms ? count : 0), 0);
   }
 
-  /** A compaction ends a watch that is behind. The next one begins with a read. */
+  /**
+   * Follows the commits. If a compaction ends the watch, it rereads the keys and starts another.
+   */
   async #follow(): Promise<void> {
     const { store } = this.#run.clients;
     for (const { signal } = this.#ended; !signal.aborted; await sleep(100)) {
@@ -102,7 +104,7 @@ export class Commits {
     if (claimed.length > 0) this.#claimedAt.set(claimed[0].section, revision);
   }
 
-  /** A job that has run comes back with another attempt or another snooze. */
+  /** Forgets claims whose job was returned unrun. A job that ran has more attempts or snoozes. */
   #forgetPutBack(): void {
     for (const back of [...this.#jobsIn('waiting/'), ...this.#jobsIn('blocked/')]) {
       const { job } = this.#tentative.get(back.rank) ?? {};
@@ -115,7 +117,7 @@ export class Commits {
     return this.#valueOf(rulesKeyOf(queueName))?.isPaused && 'in a pause';
   }
 
-  /** The tickets of other workers on etcd may cover earlier jobs. */
+  /** Checks a claim's order. On etcd, other workers may have reserved the earlier jobs. */
   #ofOrder(job) {
     const { clients, history } = this.#run;
     if (clients.isEtcd && this.#keysIn('meta/worker/').length > 1) return;
@@ -140,7 +142,9 @@ export class Commits {
     return passed && `as the third of its group in a row, while ${passed.token} waits`;
   }
 
-  /** A worker has prepared this claim after its last one, so it knows what was stored by then. */
+  /**
+   * Checks a claim's priority against the jobs that were stored before the worker's previous claim.
+   */
   #ofUrgency({ section, priority }) {
     if (this.#run.history.round.hasFaults) return;
     const blocked = this.#jobsIn('blocked/');

@@ -1,4 +1,4 @@
-/** What must hold for each event of a worker, and for results that the model does not see. */
+/** Checks each worker event, and the results that the job model does not cover. */
 import { type History, lineOf, type Made, type Round, shown } from '../history.js';
 import { isExcused } from '../rounds.js';
 import { graceEndOf } from './groups.js';
@@ -7,12 +7,14 @@ import { codesOfResults } from './model.js';
 import type { Attempt, Runs } from './operations.js';
 import { hasCalled, type Sight, tokenOf } from './rests.js';
 
-/** After `finish`, a handler may still throw, run out of time, or be interrupted. */
+/** After `finish`, a handler may still throw, time out, or be interrupted. */
 const codesOfHandlers = ['thrown', 'permanent', 'RAFT_TIMEOUT', 'RAFT_STOPPED'];
 
 const mayLose = (round: Round) => round.hasFaults || hasCalled(round, /clear/);
 
-/** The job may have been taken from its run before that could commit its end. */
+/**
+ * Whether the job may have been taken away from this run before the run could commit its outcome.
+ */
 function mayBeTaken({ start, stop }: Attempt, { rounds }: History): boolean {
   const count = Math.max(2, rounds.filter(({ endMs }) => endMs > stop?.atMs).length);
   const isCancel = ({ call }: Made) => call.method === 'queue.cancel' && call.args[0] === start.id;
@@ -22,7 +24,7 @@ function mayBeTaken({ start, stop }: Attempt, { rounds }: History): boolean {
   );
 }
 
-/** The store refuses a call of a run that is over, for the reason of its signal. */
+/** Whether a call failed with the abort reason of a run that had already been stopped. */
 const isOver = ({ stop }: Attempt, { code, endMs }) => stop?.atMs <= endMs && code === stop.how;
 
 function faultOfEnd(run: Attempt, history: History): string | false {
@@ -57,7 +59,9 @@ function faultOfEnd(run: Attempt, history: History): string | false {
   return how !== 'snoozed' && 'has no event failed';
 }
 
-/** By the type of an event. Each returns what is wrong with the run of a handler. */
+/**
+ * For each event type, a function that describes what is wrong with the handler's run, if anything.
+ */
 const faults = {
   start({ worker, beside }) {
     if (!worker) return 'starts after close';
@@ -98,7 +102,7 @@ const faults = {
   },
 };
 
-/** No round waits until an idle worker has heard of its `clear`. The worker reports that once. */
+/** An idle worker may notice a `clear` only in a later round, and then reports it once. */
 function isEventOfClear(event, { rounds, events }: History): boolean {
   const clear = rounds
     .at(-3)
@@ -114,14 +118,14 @@ function isEventOfClear(event, { rounds, events }: History): boolean {
   return event === first && !isNewer && event.code === 'RAFT_LEASE_ENDED';
 }
 
-/** It looks at the round before the present one, whose events have all arrived. */
+/** Checks the previous round, whose events have all arrived by now. */
 export function faultOfRound(history: History, runs: Runs): string | undefined {
   const round = history.rounds.at(-2);
   const isInRound = ({ atMs }) => atMs >= round?.beginMs && atMs < round.endMs;
   const unstored = [...runs.values()].map(
     ({ start, stop }) => start.options?.keepMs && codesOfResults[stop?.result],
   );
-  // The end of an attempt is stored only after its grace.
+  // An attempt's outcome is stored only after its grace period.
   const isDue = ({ type, handle, atMs }) =>
     isInRound({ atMs: type === 'stop' ? Math.max(atMs, graceEndOf(runs.get(handle))) : atMs });
   for (const event of history.events.filter(isDue)) {
@@ -168,7 +172,7 @@ export function faultOfCrash(history: History, runs: Runs, { active }: Sight): s
   }
 }
 
-/** Reads of several jobs need not see one moment. At a rest, `stallsOf` compares them exactly. */
+/** A loose check, because reads of several jobs aren't atomic. `stallsOf` is exact at a rest. */
 function isPlausible({ call: { method, args, options }, outcome: { result } }: Made): boolean {
   if (method === 'queue.counts' || method === 'queue.metrics') {
     return Object.values(result).every((count) => Number.isInteger(count) && count >= 0);

@@ -1,15 +1,18 @@
-/** What a group owes its aborted handlers, its urgent jobs, and the jobs outside of it. */
+/**
+ * Checks the guarantees of groups: the grace period for aborted handlers, priorities, and fairness
+ * to ungrouped jobs.
+ */
 import type { History } from '../history.js';
 import type { Attempt } from './operations.js';
 import { hasCalled, isHeir, type Sight, tokenOf } from './rests.js';
 import type { Fault, Past } from './rules.js';
 
-/** A group waits so long for a handler whose job is cancelled or out of time. */
+/** How long a group waits for a handler whose job was canceled or has timed out. */
 const graceMs = 5_000;
 /** Without a fault, all workers know of a commit after this time. */
 const momentMs = 150;
 
-/** Until when the group of a run waits for it after the abort of its signal. */
+/** Returns the time until which a run's group waits for it after its signal is aborted. */
 export function graceEndOf({ start, stop, exit }: Attempt): number {
   const hasGrace = start.group && /^RAFT_(?:TIMEOUT|JOB_CANCELLED)$/.test(stop?.how);
   return hasGrace ? Math.min(exit?.atMs ?? Infinity, stop.atMs + graceMs) : -Infinity;
@@ -30,7 +33,7 @@ function isCalm(history: History, [sinceMs, untilMs]: number[], methods: RegExp)
   return !rounds.some((round) => round.hasFaults || hasCalled(round, methods));
 }
 
-/** The jobs that wait unchanged from the rest before a span to the rest after it. */
+/** Returns the jobs that were waiting, unchanged, at the rests before and after an interval. */
 function waitingAround(sights: readonly Sight[], [sinceMs, untilMs]: number[]) {
   const before = sights.findLast(({ endMs }) => endMs < sinceMs);
   const after = sights.find(({ nowMs }) => nowMs > untilMs);
@@ -51,7 +54,7 @@ function ofGrace([run, ...later]: Attempt[], history: History) {
   return isEarly && `${next.start.handle} has started while ${run.start.handle} still cleans up`;
 }
 
-/** The slot that a job of a group leaves goes to no job with a lower priority than its next one. */
+/** Checks that a group's slot doesn't go to a job of lower priority than the group's next job. */
 function ofPriority([run, ...later]: Attempt[], history: History, sights: readonly Sight[]) {
   const { group } = run.start;
   const next = later.find(({ worker }) => worker === run.worker);
@@ -67,7 +70,9 @@ function ofPriority([run, ...later]: Attempt[], history: History, sights: readon
   return isPassed && `${next.start.token} has taken the slot of the urgent ${tokenOf(first)}`;
 }
 
-/** No three jobs of a group start in a row while a plain job of their priority waits. */
+/**
+ * Checks that no group starts three jobs in a row while an ungrouped job of equal priority waits.
+ */
 function ofFairness(runs: Attempt[], history: History, sights: readonly Sight[]) {
   const row = runs.slice(0, 3);
   const { group, atMs } = row[0].start;

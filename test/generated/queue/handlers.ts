@@ -1,21 +1,21 @@
-/** The workers of an agent: what their handlers do, and what they tell. */
+/** Runs an agent's queue workers and their handlers, and reports what they do as events. */
 import { type Client, outcomeOf, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 import type { Data, Ending } from './calls.js';
 
-/** A key below it is written together with a call that has `tx`, or with a `finish`. */
+/** The prefix of marker keys, which commit together with a call that has `tx`, or with `finish`. */
 export const markPrefix = 'marks/';
 export const queueName = 'q';
 
 export const queueOf = ({ handles }: Client) => handles.get(queueName);
 
-/** A job of a schedule is known by its due time. */
+/** Identifies a job. A scheduled job is identified by its due time. */
 export function identityOf({ data, schedule, addedAt }): Pick<Data, 'key' | 'token'> {
   const own = `${schedule}@${addedAt}`;
   return schedule === undefined ? { key: data.key, token: data.token } : { key: own, token: own };
 }
 
-/** What an event says of a job. All jobs of one call of `schedule` have the same `origin`. */
+/** The job fields in an event. All jobs from one `schedule` call have the same `origin`. */
 function fieldsOf(job): object {
   const { id, data, attempt, attemptsMax, addedAt, schedule, group } = job;
   const fields = { id, attempt, attemptsMax, addedAt, schedule, group };
@@ -25,7 +25,7 @@ function fieldsOf(job): object {
 /** What a handler returns, by `Ending.returns`. */
 const results = { nothing: undefined, 'too large': 'x'.repeat(2 ** 21), 'no value': () => {} };
 
-/** An event carries the name of such a result. */
+/** Events carry the name of such a result instead of its value. */
 const nameOf = (result: unknown) =>
   result === undefined
     ? result
@@ -49,7 +49,7 @@ async function finish(client: Client, job, run: string, { options, throws, next 
   return outcome;
 }
 
-/** Returns a function that calls `job.progress` so often in a row. The values count up from 1. */
+/** Returns a function that calls `job.progress` `count` times. The values count up from 1. */
 function reporter(client: Client, job, run: string): (count: number) => Promise<void> {
   let last = 0;
   return (count) => {
@@ -65,7 +65,10 @@ function reporter(client: Client, job, run: string): (count: number) => Promise<
   };
 }
 
-/** How a handler ends, as far as its release can. A job snoozes once in a client, or it might for ever. */
+/**
+ * Decides how a handler ends, within what its release supports. A job snoozes only once per client,
+ * so that it finishes eventually.
+ */
 function howOf({ handles, queues }: Client, job, ending: Ending, isFinished: boolean): string {
   if (!isFinished) return 'thrown';
   if (ending.throws) return ending.isPermanent && queues.PermanentError ? 'permanent' : 'thrown';
@@ -118,7 +121,7 @@ async function act(client: Client, job, run: string, stop: object): Promise<unkn
           if (own) setTimeout(end, own.afterMs, own);
         });
   handles.delete(run);
-  // A handler that has lost its job calls `progress` and `finish` all the same.
+  // A handler that has lost its job still calls `progress` and `finish`.
   const reported = progress(ending.progress ?? 0);
   if (ending.progress === 2) await reported;
   const finished = ending.finish && (await finish(client, job, run, ending.finish));
@@ -141,7 +144,7 @@ export function work(client: Client, { args: [{ isReading }], options, handle: n
   const runs = new Map();
   const handler = (job) =>
     handle(client, job, name, runs.set(job, `${name}.${runs.size}`).get(job));
-  /** A job that has had no handler here is that of a dead worker. */
+  /** Reports an event. A job that has not run in this client was taken over from a dead worker. */
   function tell(type: string, job, fields: object): void {
     if (runs.has(job)) emit(type, runs.get(job), fields);
     else emit('taken', name, { event: type, ...fieldsOf(job), ...fields });

@@ -1,4 +1,4 @@
-/** How an agent makes the calls of `calls.ts`. */
+/** Executes the queue calls that `calls.ts` generates. */
 
 import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
@@ -34,18 +34,18 @@ const add = writing(({ args }, { added }) =>
 );
 const change = writing(({ handle }, isChanged) => (isChanged ? [`changed/${handle}`] : []));
 
-/** The call itself may fail with the same codes as a job. */
+/** The codes with which the `result` call itself may fail. A job can fail with the same codes. */
 const codesOfCalls = /^RAFT_(?!NO_JOB|VALUE_)|^aborted$/;
 const messagesOfJobs = [messages.jobTimedOut, messages.jobLostWorker, messages.jobInterrupted];
 
-/** The error of a job is an answer. */
+/** Calls `queue.result`. A job's error is reported as a result. */
 async function result(client: Client, call: Call) {
   try {
     return { value: await plain(client, call) };
   } catch (error) {
     const isOfJob = messagesOfJobs.some((pattern) => pattern.test(error.message));
     if (codesOfCalls.test(error.code) && !isOfJob) throw error;
-    // Only the failure of a call has an outcome. The model knows no answer with one.
+    // Only a failed call has an outcome, so the model rejects a job error that has one.
     const outcome = error.code !== 'RAFT_NO_JOB' && error.details?.outcome;
     return { error: error.code, ...(outcome && { outcome }) };
   }

@@ -1,6 +1,7 @@
 /**
- * What may happen to the jobs of one id, as docs/guide/queues.md says it. Jobs of different ids
- * only make each other wait (`rules.ts`), so each id is searched by itself.
+ * The reference model for the jobs of one id, following docs/guide/queues.md. Jobs with different
+ * ids only delay each other (see `rules.ts`), so each id is checked separately. An "heir" is a job
+ * that has replaced a running job and is waiting for it.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
 import type { Model, Moment } from '../search.js';
@@ -10,15 +11,15 @@ interface Job {
   readonly token: string;
   readonly state: 'waiting' | 'delayed' | 'active' | 'failed' | 'completed';
   readonly options: { priority; attemptsMax; backoffMs; timeoutMs?; keepMs?; group? };
-  /** Those that have failed. */
+  /** The number of failed attempts. */
   readonly attempts: number;
   /** The code of the last failure, or of the reason why a completed job has no result. */
   readonly error?: string;
   /** The earliest and the latest time at which it is due. */
   readonly dueMs: readonly [number, number];
-  /** The earliest time at which it has failed for good, or was completed. */
+  /** The earliest time at which the job can have failed permanently or completed. */
   readonly endedMs?: number;
-  /** Absent until the handler has begun. After `finish`, it stays until the handler has ended. */
+  /** The current run, from the start of its handler until the handler ends, even after `finish`. */
   readonly run?: string;
   readonly progress?: string;
   readonly result?: string;
@@ -26,24 +27,24 @@ interface Job {
 
 export interface State {
   readonly job?: Job;
-  /** It has replaced a running job, and takes its place when that attempt has ended. */
+  /** The job that has replaced the running job, and takes its place when that attempt ends. */
   readonly heir?: Job;
   /** The keys that have committed together with a call or a `finish`. Sorted. */
   readonly marks: readonly string[];
 }
 
-/** What the model cannot see in one id. */
+/** Facts that the history of a single id does not reveal. */
 export interface Facts {
-  /** A worker may lose its jobs. */
+  /** Whether a worker may lose its jobs in this interval. */
   mayLose(moment: Moment): boolean;
-  /** A job that has failed at this time may be beyond what is kept. */
+  /** Whether a job that failed at `failedMs` may have been removed by the retention limits. */
   mayTrim(moment: Moment, failedMs: number): boolean;
 }
 
 /** The run of a job whose worker is lost. It stays active until another worker takes it over. */
 const orphan = 'lost';
 const defaults = { priority: 0, attemptsMax: 3, backoffMs: 1_000 };
-/** The times of a job are whole milliseconds of `Date`. */
+/** A tolerance, because a job's timestamps are integer milliseconds. */
 export const roundingMs = 3;
 /** Jobs that have lost two workers become due within this time. */
 const suspectMsMax = 10_000;
@@ -71,7 +72,7 @@ function added({ token, options: { delayMs = 0, ...own } = {} }, timesMs: number
   };
 }
 
-/** `next` is how it goes on, unless the attempt was its last. */
+/** Returns the job after a failed attempt. `next` applies unless that was its last attempt. */
 function afterFailure(job: Job, error: string, endedMs: number, next: Partial<Job>): Job {
   const attempts = job.attempts + 1;
   const isLast = attempts >= job.options.attemptsMax || error === 'permanent';
@@ -90,7 +91,7 @@ function completed(job: Job, endedMs: number, result?: string, run?: string): Jo
   return { ...job, state: 'completed', endedMs, run, error, result: error ? undefined : result };
 }
 
-/** What a stop makes of a job that its run still has. */
+/** Returns the job after its handler has ended or was aborted, while the run still owned it. */
 function afterStop(job: Job, { how, result, snoozeMs, beginMs, latestMs }): Job | undefined {
   if (job.state === 'completed')
     return completed(job, job.endedMs, how === 'returned' ? result : job.result);
@@ -104,7 +105,7 @@ function afterStop(job: Job, { how, result, snoozeMs, beginMs, latestMs }): Job 
   return afterFailure(job, how, beginMs, next);
 }
 
-/** What a takeover may make of the job of a dead worker, if it counts the attempt. */
+/** Returns the possible states of a dead worker's job after a takeover that counts the attempt. */
 function afterLoss(job: Job, { sinceMs, untilMs }: Moment): Job[] {
   const dueMs = [job.dueMs[0], dueIn([0, untilMs], 0, suspectMsMax)[1]];
   return ['waiting', 'delayed'].map((state) =>
@@ -112,7 +113,7 @@ function afterLoss(job: Job, { sinceMs, untilMs }: Moment): Job[] {
   );
 }
 
-/** A last attempt is repeated if the job has not died alone. */
+/** A last attempt is repeated if other jobs were running when its worker died. */
 function repeated(job: Job): Job[] {
   const isLast = job.attempts >= 2 && job.attempts + 1 >= job.options.attemptsMax;
   return isLast ? [{ ...job, run: undefined, state: 'waiting' }] : [];
@@ -124,14 +125,14 @@ function ended({ heir, marks }: State, job: Job | undefined): State {
   return { job: heir && !isOver ? undefined : job, heir, marks };
 }
 
-/** The job that the id stands for. An heir counts as waiting until a worker has put it in place. */
+/** The job that the id refers to. An heir counts as waiting until a worker has promoted it. */
 const currentOf = ({ job, heir }: State): Job | undefined =>
   heir && job?.state !== 'active' ? { ...heir, state: 'waiting' } : job;
 
 const marked = ({ marks }: State, mark: string | undefined) =>
   mark ? [...marks, mark].sort() : marks;
 
-/** Without an answer, any result will do. */
+/** Whether the result is as expected. With an unknown outcome, any result is allowed. */
 const gives = ({ isUnknown, result }, expected: unknown) => isUnknown || result === expected;
 
 /** When an attempt ends, the job keeps the last value of its progress. */
@@ -164,7 +165,7 @@ function answerOf(job: Job | undefined): object | undefined {
   return job.error ? { error: job.error } : { value: job.result };
 }
 
-/** Each returns the states after one operation. */
+/** For each operation, a function that returns the possible states after it. */
 const steps = {
   add(state: State, add) {
     if (currentOf(state) && !add.replace)
@@ -195,7 +196,7 @@ const steps = {
   finish(state: State, finish) {
     const { handle, next, beginMs, endMs } = finish;
     const { job, heir } = state;
-    // The id is free within the code, unless an heir has it.
+    // Inside the `finish` callback, the id is free unless an heir has it.
     if (job?.run !== handle || (next && !gives(finish, !heir))) return [];
     const marks = marked(state, finish.mark);
     const kept = completed(withProgress(job, finish), beginMs, resultOfFinish(handle), handle);
@@ -208,7 +209,7 @@ const steps = {
     const jobs = afterLoss(job, moment).filter((one) => heir || one.state === told);
     return jobs.map((one) => ended(state, one));
   },
-  /** The signal of a run has said that its job is cancelled. */
+  /** A run's signal has reported that its job was canceled. */
   cancelled: (state: State, { handle }) => (state.job?.run === handle ? [] : [state]),
   retry(state: State, retry) {
     const job = currentOf(state);
@@ -280,7 +281,7 @@ export function jobModel(facts: Facts): Model<State> {
   };
 }
 
-/** The schedule of one name: its pattern, its zone and its `overlap`, or `null`. */
+/** The model of one schedule. Its state is the pattern, time zone and `overlap`, or `null`. */
 export const scheduleModel: Model<object | null> = {
   initial: null,
   step(state, operation) {

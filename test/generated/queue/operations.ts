@@ -1,4 +1,4 @@
-/** Turns the history of a queue into the operations of each id, and of each schedule. */
+/** Splits a queue's history into the operations of each job id and each schedule, for the model. */
 import { type History, type Made, timesOf } from '../history.js';
 import type { Operation } from '../search.js';
 import { scheduleNames } from './calls.js';
@@ -50,14 +50,14 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
     sees(event, event.options);
   }
   for (const [key, { token, options, addedAt }] of scheduled) {
-    // It may come at any later time, but only once.
+    // A scheduled job may be added at any time after it is due, but only once.
     const atMs = addedAt + history.dateToNowMs;
     const times = { beginMs: atMs - 3, latestMs: atMs, endMs: Infinity };
     push(key, { type: 'add', data: { token, options }, isUnknown: true, ...times });
   }
   for (const [key, operations] of byKey) {
     const own = marks.list.filter((mark) => tokens.get(mark.split('/')[1]) === key);
-    // Without its mark, a call has not committed. The search would find that out only at its end.
+    // A call whose marker key is missing did not commit. The search would only find that out last.
     const open = operations.filter(
       ({ isUnknown, mark }) => !isUnknown || !mark || own.includes(mark),
     );
@@ -100,7 +100,7 @@ function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
   for (const data of addedBy(made)) {
     const mark = options.tx && `added/${data.token}`;
     const result = common.result?.added ?? true;
-    // `settle()` tells of a commit, which may be that of other jobs, too.
+    // `settle()` reports on a commit, which may also belong to other jobs.
     const times = common.isUnknown && { endMs: Infinity };
     const { replace } = options;
     yield [data.key, { ...common, ...times, type: 'add', data, mark, result, replace }];
@@ -127,16 +127,16 @@ function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
   }
 }
 
-/** So many calls of `job.progress` in one run surely resolve only when their value is stored. */
+/** This many `job.progress` calls per run are guaranteed to resolve only after they are stored. */
 const promptCalls = 10;
 
-/** `shown`: the values of progress that a read has shown. Any other can be left out of an order. */
+/** `shown` holds the progress values that reads have returned. The search can omit the others. */
 function* operationsOfProgress({ start, stop, finishing, progress }: Attempt, shown: Set<string>) {
   const { handle } = start;
   const overMs = Math.min(stop?.atMs ?? Infinity, finishing?.atMs ?? Infinity);
   for (const { serial, atMs, isLate, outcome, hasMetError } of progress) {
     const value = `${handle}#${serial}`;
-    // The end of the attempt stores a value that is still under way. After an error, it comes later.
+    // The end of an attempt stores any value still in flight. After an error, it is stored later.
     const isStored =
       outcome?.kind === 'ok' && serial <= promptCalls && outcome.endMs < overMs && !hasMetError;
     if (isLate || !(isStored || shown.has(value))) continue;

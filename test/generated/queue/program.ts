@@ -1,4 +1,7 @@
-/** Random calls of a queue, with its workers, handlers and schedules. */
+/**
+ * A generated program that makes random calls on a queue with workers, handlers and schedules. A
+ * "rest" is the quiet state at the end of a round, and a "sight" is what the observer reads then.
+ */
 
 import { type Event, nowMs } from '../agent.js';
 import { observer } from '../clients.js';
@@ -17,11 +20,11 @@ import { faultOf, hasCalled, type Sight } from './rests.js';
 import { faultOfRules } from './rules.js';
 import { holdMsOf, stallsOf } from './stalls.js';
 
-/** What a failed job takes at most beside its padding, with the stack of its error. */
+/** The maximum size of a failed job, including its error's stack but not its padding. */
 const failedBytes = 4_000;
-/** Without a fault, a handler begins so soon after its claim. */
+/** Without a fault, a handler starts within this time after its job is claimed. */
 const momentMs = 150;
-/** The default, which `methods.ts` leaves in place for a call with `tx`. */
+/** The default transaction timeout, which applies to calls with `tx`. */
 const transactionTimeoutMs = 5_000;
 
 export const queueProgram = (run: Run): Program => new QueueProgram(run);
@@ -30,16 +33,16 @@ class QueueProgram implements Program {
   readonly storesStacks = true;
   readonly #run: Run;
   readonly #open: Call;
-  /** Those that have neither closed nor crashed, by handle. */
+  /** The workers that have neither closed nor crashed, by handle. */
   readonly #workers = new Map();
   /** The runs of handlers, by handle. Each has its events by their type, and its worker. */
   readonly #runs = new Map();
   /** The key of each id, the latest last. */
   readonly #keys = new Map<string, string>();
-  /** The ids that the observer has not found since they were last heard of. */
+  /** The ids that the observer has found missing since they were last used. */
   readonly #gone = new Set<string>();
   readonly #storedAt = new Map<string, number>();
-  /** That of each rest. */
+  /** The observer's view at each rest. */
   readonly #sights: Sight[] = [];
   readonly #opened = new Set<string>();
   #sight: Sight | undefined;
@@ -71,7 +74,7 @@ class QueueProgram implements Program {
       const times = { beginMs: nowMs(), lagMs: clients.isRealTime ? 1_000 : 0 };
       this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, ...times });
     }
-    // In real time, an idle worker may hear of it only in the next round.
+    // In real time, an idle worker may notice the `clear` only in the next round.
     if (method === 'queue.clear' && clients.isRealTime) history.noteFault();
     if (method === 'worker.close') this.#workers.get(handle).slots = 0;
     return call;
@@ -101,7 +104,8 @@ class QueueProgram implements Program {
       event.sinceMs = this.#workers.get(handle)?.beginMs ?? 0;
       this.#learn(id, key);
     } else if (type === 'seen') {
-      // The read of a listener is a call like any other. It is later than the event, even if the clock stands.
+      // Record a listener's read as a call. It follows the event, even if the clock hasn't
+      // advanced.
       outcome.beginMs = Math.min(outcome.endMs, outcome.beginMs + 0.0001);
       history.calls.push({
         name,
@@ -237,7 +241,7 @@ class QueueProgram implements Program {
     if (fault) history.fail(fault.text, fault.atMs);
   }
 
-  /** It leaves out what the seed does not draw. */
+  /** Reads the queue's state, omitting the features that this seed does not use. */
   async #readSight(): Promise<Sight> {
     const { dice, look } = this.#run;
     const times = { atMs: Date.now(), nowMs: nowMs() };
@@ -262,7 +266,7 @@ class QueueProgram implements Program {
     };
   }
 
-  /** Each seed has one of the three ways. */
+  /** Reads the job counts. Each seed uses one of the three methods that report them. */
   async #readCounts(): Promise<object> {
     const { dice, look } = this.#run;
     const method = ['queue.counts', 'queue.metrics', 'queuePrometheus'][
@@ -286,7 +290,7 @@ class QueueProgram implements Program {
     return next ? [...jobs, ...(await this.#readJobs(state, next))] : jobs;
   }
 
-  /** The workers go on meanwhile, so this read is an operation like any other. */
+  /** Reads the marker keys. Workers keep running, so the model treats this as a concurrent read. */
   async #readMarks(): Promise<object> {
     const { history, look } = this.#run;
     const entries = await look('entries', [{ prefix: markPrefix }]);
@@ -316,7 +320,7 @@ class QueueProgram implements Program {
     }
   }
 
-  /** A job that is lost is in no list. Only a read of its id tells the model. */
+  /** Reads unlisted jobs by id, because only such a read shows the model that a job was lost. */
   async #readUnlisted(listed: readonly { id: string }[]): Promise<void> {
     const unlisted = [...this.#keys.keys()].filter(
       (id) => !this.#gone.has(id) && !listed.some((one) => one.id === id),
@@ -361,7 +365,7 @@ class QueueProgram implements Program {
       const index = history.rounds.indexOf(round);
       if (round === history.round || hasCalled(round, /clear|remove|retry|replace/)) return true;
       const { failed } = this.#sights[index];
-      // Those that stay have had no room for the largest job beside them.
+      // Trimming is allowed if the remaining failed jobs leave no space for the largest job.
       const bytes = failed.map(({ data }) => failedBytes + (data?.padding?.length ?? 0));
       return (
         failed.length >= failedMax ||

@@ -1,4 +1,7 @@
-/** What must hold between jobs, and between two rests. The model sees one id at a time. */
+/**
+ * Checks the invariants that span several jobs, which the per-id model can't see. It compares the
+ * observer's views at two rests, the quiet states at the end of each round.
+ */
 import type {
   JobCounts,
   JobInfo,
@@ -13,12 +16,12 @@ import { addedBy } from './operations.js';
 
 /** All that the observer reads of a queue. */
 export interface Sight extends Record<JobState | 'completed', JobInfo[]> {
-  /** With the other metrics, if the seed reads them. */
+  /** The job counts, with the other metrics if the seed reads them. */
   readonly counts: JobCounts;
   readonly schedules: readonly ScheduleInfo[];
   readonly isPaused: boolean;
   readonly limits: WorkLimits;
-  /** Of `Date`, before the first read. */
+  /** The wall clock time before the first read. */
   readonly atMs: number;
   /** The times of the history, before the first read and after the last. */
   readonly nowMs: number;
@@ -33,11 +36,11 @@ export const pendingIn = ({ waiting, delayed, active }: Sight) => [
   ...active,
 ];
 
-/** It has replaced a running job, and waits for that. */
+/** Whether the job has replaced a running job, and is waiting for it. */
 export const isHeir = (info: JobInfo, { active }: Sight): boolean =>
   active.some((one) => one.id === info.id && tokenOf(one) !== tokenOf(info));
 
-/** `replace` counts as a method. */
+/** Whether the round called a matching method. An `add` with `replace` counts as `replace`. */
 export function hasCalled({ calls }: Round, methods: RegExp): boolean {
   return calls.some(({ call }) => methods.test(call.options?.replace ? 'replace' : call.method));
 }
@@ -49,7 +52,7 @@ export function orderOf(history: History) {
     for (const [at, { token }] of addedBy(made).entries()) adds.set(token, { made, at });
   }
   const clears = history.calls.filter(({ call }) => call.method === 'queue.clear').map(timesOf);
-  /** Such a job may get a later place than its turn. */
+  /** A job that was added during a `clear` may be placed later than its order implies. */
   function overlapsClear(token: string): boolean {
     const { beginMs, endMs } = adds.has(token) ? timesOf(adds.get(token).made) : {};
     return clears.some((clear) => clear.beginMs <= endMs && clear.endMs >= beginMs);
@@ -78,7 +81,7 @@ export function misplacedIn(history: History, sight: Sight) {
   return line.find((one, at) => line.slice(0, at).some((other) => isAhead(one, other)));
 }
 
-/** What is wrong with the round that has led from one rest to the next. */
+/** Describes what went wrong in the round between two rests, if anything. */
 export function faultOf(
   history: History,
   [before, after]: readonly Sight[],
@@ -114,7 +117,9 @@ export function faultOf(
   return before.schedules.map((one) => scheduleFault(one, [before, after], seen)).find(Boolean);
 }
 
-/** A call of the last round that was given up may have had its effect after the observer's look. */
+/**
+ * Whether an abandoned call of the previous round may have taken effect after the observer's read.
+ */
 function mayChangeLate({ rounds }: History, id: string): boolean {
   const idOf = ({ method, args, options }: Made['call']) =>
     options?.replace ? options.id : /remove|retry/.test(method) && args[0];
@@ -123,7 +128,10 @@ function mayChangeLate({ rounds }: History, id: string): boolean {
     .calls.some(({ call, outcome }) => outcome?.kind === 'unknown' && idOf(call) === id);
 }
 
-/** The first due time gets its job, unless it is skipped. Later ones may share it if no worker has run. */
+/**
+ * Checks that the first due time got a job, unless skipped. Later ones may share it if no worker
+ * ran.
+ */
 function scheduleFault(
   { name, cron, nextAt, overlap }: ScheduleInfo,
   [before, after]: readonly Sight[],
@@ -137,7 +145,8 @@ function scheduleFault(
   ) {
     return `the schedule ${name} has moved from ${nextAt} to ${now?.nextAt}`;
   }
-  // A job that has taken the id of the last one stands for it. The job of the time before may have come between two reads of the observer.
+  // A job that took the previous job's id counts as that job. The previous due time's job may also
+  // have been added between two of the observer's reads.
   const isBusy =
     pendingIn(before).some((info) => identityOf(info).key.startsWith(`${name}@`)) ||
     nextAt - periodsMs[cron] > before.atMs - 1_000;

@@ -1,6 +1,7 @@
 /**
- * What makes a job wait for others: a pause, the limits, its group, and a schedule that skips.
- * The time of a claim is not known exactly, so each check assumes the time that favours the queue.
+ * Checks the rules that make a job wait: a pause, the limits, its group, and a schedule that skips
+ * overlapping runs. The exact time of a claim is unknown, so each check assumes the time that is
+ * most favorable to the queue.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
 import { type History, lineOf, type Made, shown, timesOf } from '../history.js';
@@ -15,7 +16,7 @@ export interface Past {
   readonly isRealTime: boolean;
 }
 
-/** A run whose worker has surely had the job from `startMs` to `heldMs`. */
+/** A run whose worker certainly owned the job from `startMs` to `heldMs`. */
 interface Hold {
   readonly start: Attempt['start'];
   /** Its claim has committed after this time. */
@@ -52,7 +53,7 @@ export function faultOfRules(past: Past): Fault | undefined {
 const nameOf = ({ start }: Hold) =>
   `${start.token} has started as ${start.handle} at ${start.atMs}`;
 
-/** What calls set for the whole queue. */
+/** Tracks a queue-wide setting, such as the limits, through the calls that change it. */
 class Setting {
   readonly #calls: readonly Made[];
   readonly #writes: { beginMs: number; endMs: number; isSure: boolean; value: unknown }[];
@@ -73,7 +74,7 @@ class Setting {
     this.#writes = [{ beginMs: -Infinity, endMs: -Infinity, value: initial }, ...own.map(writeOf)];
   }
 
-  /** The writes that may be in force at some time between these. */
+  /** Returns the writes that may be in effect at some time in the interval. */
   within(fromMs: number, toMs: number): { value: unknown }[] {
     const done = this.#writes.filter(({ isSure, endMs }) => isSure && endMs < fromMs);
     const newestMs = Math.max(...done.map(({ beginMs }) => beginMs));
@@ -89,7 +90,7 @@ class Setting {
   }
 }
 
-/** In the order of their starts. A handler may also begin when its job is lost, and is left out. */
+/** Returns the runs in start order, omitting handlers that started after their job was lost. */
 function holdsOf({ history, runs, sights }: Past): Hold[] {
   const { sentMsOf } = orderOf(history);
   const lastOf = new Map<string, number>();
@@ -110,14 +111,17 @@ function holdsOf({ history, runs, sights }: Past): Hold[] {
   });
 }
 
-/** Only the owner of a job can commit its end. */
+/** Returns until when a run certainly owned its job. Only the owner can commit the outcome. */
 function heldMsOf({ stop, finishing, finished, failed, completed, restMs }: Attempt) {
   if (finished?.outcome.kind === 'ok') return finishing.atMs;
   if (!(failed || completed)) return restMs;
   return Math.min(stop?.atMs ?? Infinity, finishing?.atMs ?? Infinity);
 }
 
-/** Of the jobs that run at one time, the last one was claimed beside all the others. */
+/**
+ * Checks `activeMax`: the last of several overlapping jobs was claimed while the others were
+ * active.
+ */
 function faultOfActiveMax(holds: readonly Hold[], limits: Setting): Fault | undefined {
   for (const [at, hold] of holds.entries()) {
     const running = [...holds.slice(0, at).filter(({ heldMs }) => heldMs > hold.startMs), hold];
@@ -131,7 +135,7 @@ function faultOfActiveMax(holds: readonly Hold[], limits: Setting): Fault | unde
   }
 }
 
-/** Across `setLimits`, the starts keep to the highest number and the shortest window. */
+/** Checks `startsMax`. Across a `setLimits`, the highest number and the shortest window apply. */
 function faultOfStartsMax(holds: readonly Hold[], limits: Setting) {
   for (const [at, { startMs }] of holds.entries()) {
     const { startsMax, windowMs } = limits.within(startMs, startMs)[0].value;
@@ -148,7 +152,7 @@ function faultOfStartsMax(holds: readonly Hold[], limits: Setting) {
   }
 }
 
-/** The jobs of a group take turns. So do those of a schedule that skips. */
+/** Names the sequences in which a job must run alone: its group, and a schedule that skips. */
 export function linesOf({ group, overlap } = {}, origin: string): string[] {
   return [group && `the group ${group}`, overlap === 'skip' && `the schedule of ${origin}`].filter(
     Boolean,
@@ -156,8 +160,8 @@ export function linesOf({ group, overlap } = {}, origin: string): string[] {
 }
 
 /**
- * A job has the turn from its first start until its end, and no later job of its group passes it.
- * Only `retry` brings back a job that has ended.
+ * Checks that no later job of a group runs between a job's first start and its completion or final
+ * failure. Only `retry` brings a job back after that.
  */
 function faultOfTurns(holds: readonly Hold[], { history, sights, runs }: Past): Fault | undefined {
   const { isEarlier } = orderOf(history);

@@ -1,6 +1,7 @@
 /**
- * Finds what is wrong in the observer's reads of the queue. Those reads see different moments, and
- * events come after their commits. So a finding counts only if later reads repeat it.
+ * Finds stalls and inconsistencies in the observer's reads of the queue. Those reads are not
+ * atomic, and events arrive after their commits, so a finding counts only if later reads confirm
+ * it.
  */
 import type { JobInfo, QueueOptions } from '../../../src/features/queue/index.js';
 import { type History, lineOf, shown, timesOf } from '../history.js';
@@ -14,20 +15,22 @@ import { linesOf } from './rules.js';
 export interface Scene {
   readonly sight: Sight;
   readonly history: History;
-  /** They have `slots`, which is 0 once they close, their `running` runs, and those that are `stopping`. */
+  /** Each worker has `slots` (0 once it is closing), and its `running` and `stopping` runs. */
   readonly workers: readonly object[];
   readonly runs: readonly Attempt[];
-  /** By token: the first time of `Date` at which the job was known to exist. */
+  /** For each job token, the first wall clock time at which the job was known to exist. */
   readonly storedAt: ReadonlyMap<string, number>;
   readonly options: QueueOptions;
-  /** With tiny bounds: the starts that the queue counts in the present window. */
+  /** With tiny limits, the number of starts that the queue counts in the current window. */
   readonly mergedStarts: number | undefined;
 }
 
-/** A job that runs alone holds the other starts of its client back for so long, at first. */
+/** How long a job that must run alone initially blocks its client's other jobs. */
 const aloneMs = 15_000;
 
-/** A job whose worker dies between `finish` and the end of the handler stays at least so long. */
+/**
+ * The minimum time for which a job is kept if its worker dies after `finish`, before it returns.
+ */
 const finishedMs = 60_000;
 
 const attemptOf = (info: JobInfo) => `${tokenOf(info)} after ${info.attempts} attempts`;
@@ -43,7 +46,7 @@ export function stallsOf(scene: Scene): string[] {
   return checks.flatMap((check) => [...check(scene)]);
 }
 
-/** A replacement gets its place by a commit of its own, after the end of the job that it replaces. */
+/** A replacement is put in order by a separate commit, after the job that it replaces has ended. */
 function* ofReplacements({ sight, history }: Scene) {
   const { token } = misplacedIn(history, sight) ?? {};
   if (orderOf(history).replaces(token)) yield `the replacement ${token} has no place`;
@@ -119,7 +122,7 @@ function* ofMetrics({ sight, history, runs, storedAt }: Scene) {
       yield `${name} is ${counts[name]}, and not within ${least} and ${most}`;
 }
 
-/** The least and the most that each total can be. A fault may hide an event, and `clear` resets them. */
+/** Returns the range of each total. A fault may hide an event, and `clear` resets the totals. */
 function totalsOf({ calls, events, rounds }: History, runs: readonly Attempt[]) {
   const clears = calls.filter(
     (made) => made.call.method === 'queue.clear' && hasEffectOrResult(made),
@@ -148,8 +151,8 @@ function totalsOf({ calls, events, rounds }: History, runs: readonly Attempt[]) 
 }
 
 /**
- * For how long a job may hold the other starts of its client back. It is 0 unless its last attempt
- * was repeated, after three deaths.
+ * Returns how long a job may block its client's other jobs. It is 0 unless the job's last attempt
+ * was repeated after three worker crashes.
  */
 export function holdMsOf(
   { token, attempt, attemptsMax },
@@ -164,7 +167,7 @@ export function holdMsOf(
   const unbegun = taken.filter(
     (event) => !lost.some(({ start }) => start.attempt === event.attempt),
   );
-  // Nobody sees a last attempt that is lost between its claim and its handler.
+  // A last attempt that is lost between its claim and its handler leaves no event.
   const sinceMs = Math.max(
     ...lost.map(({ start }) => start.atMs),
     ...taken.map(({ atMs }) => atMs),
@@ -182,7 +185,7 @@ function* ofClaims(scene: Scene) {
   );
   const waits = (info: JobInfo) =>
     holdMsOf({ ...info, token: tokenOf(info), attempt: info.attempts + 1 }, runs, history) > 0;
-  // Nobody sees which client has claimed it.
+  // The history doesn't show which client claimed the job.
   if (unbegun.some(waits)) return;
   const alone = running.filter(
     ({ start, holdMs }) => holdMs > 0 && start.atMs + holdMs > sight.nowMs,
@@ -212,11 +215,13 @@ function isLimited({ sight, runs, history, mergedStarts }: Scene): boolean {
     /close|cancel|clear/.test(call.method) && (outcome?.endMs ?? sentMs) > sinceMs;
   const starts = runs.filter(({ start }) => start.atMs > sinceMs);
   const count = starts.length + history.calls.filter(mayHaveClaimed).length;
-  // With few times in its log, the queue counts earlier starts at the time of a later one.
+  // If the queue keeps only a few timestamps, it counts earlier starts at the time of a later one.
   return count >= startsMax || (mergedStarts >= startsMax && count > 0);
 }
 
-/** A job holds its group up while it runs or cleans up, between its attempts, and as an earlier heir. */
+/**
+ * A job blocks its group while it runs, cleans up, awaits a retry, or is an earlier replacement.
+ */
 function isBehindAnother(info: JobInfo, { sight, runs, history }: Scene): boolean {
   const hasBegun = (one: JobInfo) =>
     one.attempts > 0 || runs.some(({ start }) => start.token === tokenOf(one));

@@ -1,6 +1,7 @@
 /**
- * One process of a shared store, with the release of a checkout: node child.js CHECKOUT OPTIONS.
- * It answers on stdout, whose writes end before it goes on. So a kill hides nothing that it has done.
+ * A child process that opens a shared store with a given checkout's release: `node child.js
+ * CHECKOUT OPTIONS`. It responds with synchronous writes to stdout, so a kill can't hide anything
+ * that it has done.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** One seed of a generated program, on processes of two releases. */
+/** Runs one seed of a generated program on processes from two different releases. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ export async function runMixed(mix: Mix): Promise<{ calls: number; hosts: readon
   // After a signal, the process exits without reaching `finally`.
   process.on('exit', remove);
   const guest = firstHost === 'older' ? newer : older;
-  // An old process cannot host what a new one has upgraded. So the observer, which stays, is new.
+  // An old release can't host data that a new one has upgraded, so the long-lived observer is new.
   const checkouts = {
     a: mix[firstHost],
     b: guest,

@@ -1,4 +1,6 @@
-/** The clients of a program as processes of one shared store, each with a release of its own. */
+/**
+ * Runs a generated program's clients as processes that share one store, each with its own release.
+ */
 
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -60,7 +62,7 @@ class Process {
   }
 }
 
-/** A kill may cut the last line off. */
+/** Parses a line of output. A kill may truncate the last one. */
 function messageIn(line: string): object {
   try {
     return deserialize(Buffer.from(line, 'base64'));
@@ -75,7 +77,7 @@ export class Processes implements Clients, AsyncDisposable {
   readonly storeBytesMax: number | undefined;
   /** The checkouts that have hosted, in their order. */
   readonly hosts: string[] = [];
-  /** Rejects if a process ends by itself. */
+  /** Rejects if a process exits without being killed. */
   readonly failure = withResolvers();
   readonly #fleet: Fleet;
   readonly #prng: Prng;
@@ -96,7 +98,7 @@ export class Processes implements Clients, AsyncDisposable {
     }
   }
 
-  /** For `runProgram`. */
+  /** Attaches the listeners, in the form that `runProgram` expects. */
   readonly with = (listeners: Listeners): this => {
     this.#listeners = listeners;
     return this;
@@ -113,7 +115,7 @@ export class Processes implements Clients, AsyncDisposable {
     await process?.closed;
   };
 
-  /** One at a time. The first is a takeover by the newer release. */
+  /** Injects faults one at a time. The first makes the newer release take over as the host. */
   readonly hurt = (name: string): Promise<void> => {
     const later = this.#prng.pick([() => this.#endHost(), () => this.#freeze(name)]);
     const fault = this.#isFirstFault ? () => this.#upgrade() : later;
@@ -128,7 +130,7 @@ export class Processes implements Clients, AsyncDisposable {
     await this.#findHost();
   }
 
-  /** Resolves when some process hosts. */
+  /** Resolves to the host's name, once there is a host. */
   async #findHost(): Promise<string> {
     for (; ; await sleep(10)) {
       for (const [name, process] of this.#running) {

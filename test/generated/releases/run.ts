@@ -7,7 +7,7 @@ import { buildRelease } from '../../releases/checkout.js';
 import { raftPrograms } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
 
-/** An old host should log much before the takeover, because few calls mean something else to it. */
+/** The old host needs a long log before the failover, because few calls differ between releases. */
 const lengths = {
   store: { rounds: 300, faultRound: 270 },
   queue: { rounds: 40 },

@@ -1,4 +1,4 @@
-/** Which of the drawn calls a release offers, by the list of its public names. */
+/** Determines from a release's list of public names which generated calls it supports. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheCalls } from '../cache/calls.js';

@@ -1,17 +1,20 @@
-/** Draws the calls of a store, with their options. Few keys and names make them meet. */
+/**
+ * Generates random store calls and their options. It uses few keys and names, so that calls
+ * conflict.
+ */
 import type { Call, Dice, Row, Table } from '../dice.js';
 
-/** What the program knows when a client draws a call. */
+/** The state that is available when a client generates a call. */
 export interface Context {
   readonly isEtcd: boolean;
   readonly nodes: readonly string[];
   /** Entries that the keys have had lately. */
   readonly recent: readonly { key: string; value: unknown; revision: number }[];
-  /** Every client has heard of this revision. */
+  /** A revision that every client has seen. */
   readonly restRevision: number;
-  /** Of this client, by the method that has opened them. Some have ended. */
+  /** This client's handles, by the method that opened them. Some may have ended. */
   readonly handles: Record<'lock' | 'withLock' | 'lease' | 'watch', readonly string[]>;
-  /** Of all clients. */
+  /** The lease ids and lock tokens of all clients. */
   readonly leaseIds: readonly string[];
   readonly tokens: readonly number[];
   /** The latest calls with `once`. */
@@ -29,7 +32,7 @@ const keyOf = (dice: Dice) =>
 const keysOf = (dice: Dice) => dice.times([0, 1, 2, 2, 4], () => keyOf(dice));
 const ttlOf = (dice: Dice) => dice.pick([1, 30, 500, 3_000, 600_000, 600_000]);
 
-/** No two are equal. Most are numbers, to which an increment can add. */
+/** Returns a unique value. Most are numbers, so that they can be incremented. */
 function newValue(dice: Dice): unknown {
   const number = 1_000 * dice.serial();
   if (!dice.chance(dice.taste('texts', [0, 0.1, 0.7]))) return number;
@@ -46,7 +49,7 @@ function rangeOf(dice: Dice): object {
 
 const targetOf = (dice: Dice) => (dice.chance(0.3) ? rangeOf(dice) : keyOf(dice));
 
-/** Often the present one. */
+/** Picks a known version of a key, often the current one. */
 function knownOf(dice: Dice, { recent }: Context, key: string) {
   const known = recent.filter((entry) => entry.key === key);
   return dice.pick([known.at(-1), known.at(-1), dice.any(known), undefined]);
@@ -77,7 +80,7 @@ const pageOptions = (dice: Dice) =>
 
 const reserveOptions = (dice: Dice) => dice.some({ reserveBytes: () => dice.pick([0, 2 ** 20]) });
 
-/** A new key, or that of another write. `repeat` draws the same write again. */
+/** Picks a new idempotency key, or that of another write. `repeat` generates true retries. */
 function onceOf(dice: Dice, { repeatable }: Context, hasSessions: boolean) {
   if (hasSessions && dice.chance(0.25)) return { session: 's', serial: dice.serial() };
   const used = dice.chance(0.2) ? dice.any(repeatable)?.options.once : undefined;
@@ -108,13 +111,15 @@ function leaseOptions(dice: Dice, context: Context) {
   return { ...callOptions(dice, context), ...reserveOptions(dice), ...dice.some({ ttlMs }) };
 }
 
-/** A write may go through the store of `withLock`. `own` draws all but the options of every write. */
+/**
+ * Defines a write, which may use a `withLock` store. `own` generates all but the common options.
+ */
 function write(method: string, types: string[], weight: number, own: Row<Context>['draw']) {
   const draw = (dice: Dice, context: Context) => {
     const call = own(dice, context);
     const hasSessions = !context.isEtcd && method !== 'transaction';
     const options = { ...writeOptions(dice, context, hasSessions), ...call.options };
-    // A move refuses an idempotency key.
+    // A move does not accept an idempotency key.
     if (call.steps?.some((step) => step.method === 'move') && !options.once?.session) {
       delete options.once;
     }
@@ -189,7 +194,7 @@ export const transactionSteps: Table<Context> = {
   throw: { weight: 0.2, draw: () => ({ args: [] }) },
 };
 
-/** An atomic write may have one move, and may write a key once. A step that clashes is drawn again. */
+/** An atomic write allows one move and one write per key, so conflicting steps are regenerated. */
 function atomicStepsOf(dice: Dice, context: Context): Call[] {
   const steps: Call[] = [];
   const startsOf = ({ method, args }: Call): string[] =>

@@ -1,11 +1,14 @@
-/** What each call does to keys, said as plainly as possible. `model.ts` adds time and faults. */
+/**
+ * Defines, as simply as possible, what each store call does to the keys. `model.ts` adds time and
+ * faults.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { StoreEntry } from '../../../src/api/store.js';
 import type { Call } from '../dice.js';
 
 export type Keys = ReadonlyMap<string, StoreEntry>;
 
-/** What ends a key. `kept`: whatever did so before the call. */
+/** How a key expires. `kept` means the same way as before the call. */
 export type End = { ttlMs: number } | { leaseId: string } | 'kept' | undefined;
 
 export function isIn(key: string, target): boolean {
@@ -32,7 +35,7 @@ export function choicesOf({ method, steps = [] }: Call): Choices[] {
 
 /** The keys as one call sees them, with its own writes. */
 export class Draft {
-  /** `undefined` deletes. `from` is the key whose end is `kept`. */
+  /** The call's writes. `undefined` is a delete, and `from` is the key whose expiry is `kept`. */
   readonly writes = new Map<string, { value: unknown; end: End; from: string } | undefined>();
   readonly before: Keys;
   readonly #choices: Choices;

@@ -1,10 +1,10 @@
-/** The part of the model that is about locks and leases. Each is known by its handle. */
+/** Models locks and leases for the store model. Each one is identified by its handle. */
 import type { Made } from '../history.js';
 
 export interface Holding {
   /** Locks and leases that the store no longer has. Sorted. */
   readonly ended: readonly string[];
-  /** The last holder of each lock that has heard of it. */
+  /** For each lock, the last holder that knows that it acquired the lock. */
   readonly holders: Record<string, { handle: string; token: number }>;
 }
 
@@ -13,7 +13,9 @@ interface Situation {
   readonly endsMs: ReadonlyMap<string, number>;
 }
 
-/** It may end by itself in the round in which its holder learns of that, and no sooner. */
+/**
+ * Whether a lock or lease may have expired, which it may only in the round when its holder notices.
+ */
 export function mayEnd(handle: string | undefined, { endsMs, untilMs }: Situation): boolean {
   return endsMs.get(handle) <= untilMs;
 }
@@ -31,7 +33,7 @@ function acquire(state, { call, outcome }: Made, situation: Situation) {
   return [{ ...without(state, last?.handle), holders }];
 }
 
-/** It may also meet a holder that never hears of its lock. */
+/** Models `breakLock`, which may also hit a holder that never learns that it had the lock. */
 function breakLock(state, { call, outcome }: Made, situation: Situation) {
   const last = state.holders[call.args[0]];
   const { token = last?.token } = call.options ?? {};
@@ -48,7 +50,7 @@ function locks(state, { outcome }: Made, situation: Situation) {
   return fits ? [state] : [];
 }
 
-/** When it resolves, the keys of the lease are gone. */
+/** Models closing a lease. By the time that the call resolves, the lease's keys are deleted. */
 function closeLease(state, { call }: Made, { revisions, leases }) {
   const keys = [...revisions[state.at].keys.values()];
   const hasKeys = keys.some(({ leaseId }) => leases.get(leaseId) === call.handle);
@@ -61,7 +63,7 @@ function release(state, { call: { handle }, outcome: { beginMs, endMs } }: Made)
   return [mayGoOn ? state : without(state, handle)];
 }
 
-/** For calls that have succeeded. */
+/** The model's steps for lock and lease calls that have succeeded. */
 export const holdingSteps = {
   ...{ lock: acquire, withLock: acquire, breakLock, locks, closeLease },
   release,

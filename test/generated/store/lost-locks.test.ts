@@ -1,3 +1,4 @@
+/** Tests how the store's reference model treats a write that timed out after its lock was lost. */
 import test from 'ava';
 import { storeModel } from './model.js';
 
@@ -11,6 +12,6 @@ function allows(done: boolean): boolean {
   return model.step(state, { made }, { sinceMs: 1, untilMs: 2 }).length > 0;
 }
 
-test('a write under a lost lock may settle as not done, but never as done', (t) => {
+test('the model lets a write under a lost lock settle as not done, but never as done', (t) => {
   t.deepEqual([allows(false), allows(true)], [true, false]);
 });

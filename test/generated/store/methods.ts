@@ -1,8 +1,8 @@
-/** How an agent makes the calls of `calls.ts`. */
+/** Executes the store calls that `calls.ts` generates. */
 import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 
-/** A write with the handle of `withLock` goes through its store. */
+/** A write that has the handle of a `withLock` call uses that call's fenced store. */
 const storeOf = ({ store, handles }: Client, { handle }: Call) =>
   handle ? handles.get(handle).locked : store;
 
@@ -20,7 +20,7 @@ function atomic(client: Client, call: Call) {
   return write.commit(call.options);
 }
 
-/** Resolves to what its steps have read. */
+/** Runs a transaction, and resolves to the values that its steps have read. */
 function transaction(client: Client, call: Call) {
   return storeOf(client, call).transaction(async (tx) => {
     const reads = [];
@@ -33,7 +33,7 @@ function transaction(client: Client, call: Call) {
   }, call.options);
 }
 
-/** Keeps a lock or a lease, and tells when it has ended. */
+/** Stores a lock or lease under its handle, and emits an event when it ends. */
 function hold({ handles, emit }: Client, handle: string, signal: AbortSignal, held: object): void {
   handles.set(handle, held);
   if (signal.aborted) emit('ended', handle);
@@ -46,12 +46,12 @@ async function lock(client: Client, { args, options, handle }: Call) {
   return lock.token;
 }
 
-/** Resolves when its code has begun, which then waits for `release`. */
+/** Resolves when the `withLock` callback has started. The callback then waits for `release`. */
 function withLock(client: Client, { args, options, handle }: Call) {
   return new Promise((resolve, reject) => {
     const code = (locked, signal) =>
       new Promise((end) => {
-        // An abort of the call only tells the code, which keeps the lock until it returns.
+        // Aborting the call only signals the callback, which holds the lock until it returns.
         signal.addEventListener('abort', end);
         hold(client, handle, signal, { locked, release: () => Promise.all([end(), ended]) });
         if (signal.aborted) end();

@@ -1,7 +1,8 @@
 /**
- * What a store may do. The observer's watch has given its revisions, so the model asks for the
- * cause of each: one call, or an expiry. Every result must fit the revision at which its call takes
- * effect. A rejected write can explain nothing, and an acknowledged one needs its revision.
+ * The reference model of a store. The observer's watch has recorded every revision, and the model
+ * must find the cause of each: one call, or an expiry. Every result must match the revision at
+ * which its call takes effect. A rejected write can't cause a revision, and an acknowledged one
+ * must.
  */
 
 import { isDeepStrictEqual as isSame } from 'node:util';
@@ -14,13 +15,13 @@ import { type Holding, holdingSteps, mayEnd } from './locks.js';
 export interface Revision {
   readonly revision: number;
   readonly changes: readonly { type: string; key: string }[];
-  /** After the changes. */
+  /** All keys after the changes. */
   readonly keys: Keys;
-  /** When the observer heard of it. */
+  /** When the observer received the revision. */
   readonly atMs: number;
 }
 
-/** All that the program has seen, beside the calls. */
+/** Everything that the program has observed, apart from the calls. */
 export interface Facts {
   readonly isEtcd?: boolean;
   readonly isMixed?: boolean;
@@ -52,7 +53,7 @@ interface First {
 }
 
 const dayMs = 86_400_000;
-/** The times of the log are whole milliseconds. */
+/** A tolerance, because the log's timestamps are integer milliseconds. */
 const roundingMs = 2;
 
 export function storeModel(facts: Facts): Model<State> {
@@ -74,7 +75,7 @@ export function storeModel(facts: Facts): Model<State> {
   };
 }
 
-/** A store shows no key after its time. */
+/** Whether a key must already have expired when the call began. */
 function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
   // The `peek` of an earlier release has a grace period.
   const mayBeLate = call.method === 'peek' && facts.isMixed;
@@ -125,7 +126,7 @@ function fitsTtl(facts: Facts, state: State, { call, outcome }: Made): boolean {
   return leftMs < Infinity && mostMs >= earliestMs - endMs && leftMs <= latestMs - beginMs;
 }
 
-/** The next revision only deletes keys whose time is over, or whose lease has ended. */
+/** Returns the states after the next revision, if it only deletes keys whose TTL or lease ended. */
 function afterExpiry(facts: Facts, state: State, { untilMs }: Moment): State[] {
   const [now, next] = facts.revisions.slice(state.at);
   if (!next?.changes.every(({ type }) => type === 'delete')) return [];
@@ -193,7 +194,7 @@ export function onceName(once): string | undefined {
   return once?.session ? `${once.session} ${once.serial}` : (once?.key ?? once);
 }
 
-/** What must be the same in a repeat. TTLs and leases need not. */
+/** Returns the arguments that a retry must repeat. TTLs and leases may differ. */
 function argumentsOf({ method, args, options: { ifAbsent, ifPresent, ifRevision } }): string {
   if (method === 'atomic' || method === 'transaction') return '';
   const own = {
@@ -207,7 +208,7 @@ function argumentsOf({ method, args, options: { ifAbsent, ifPresent, ifRevision 
 
 type AtomicSteps = Record<'outline' | 'checks' | 'values', string>;
 
-/** What is compared of an atomic write with an idempotency key. The order of its steps is not. */
+/** Returns the parts of an atomic write that a retry must repeat. Their order may differ. */
 function stepsOf({ method, steps, options }): AtomicSteps | undefined {
   if (method !== 'atomic' || options.once.session) return undefined;
   const textOf = (partsOf): string =>
@@ -285,7 +286,7 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
     : [remembered];
 }
 
-/** After an error or a failed check of `atomic`, a key is still unused. A serial number is not. */
+/** Records a first use of `once`. A failure leaves a key unused, but uses up a serial number. */
 function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, expected): State {
   const { once } = call.options ?? {};
   const hasFailed = expected.code || (call.method === 'atomic' && !expected.result.succeeded);
@@ -309,7 +310,7 @@ function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, ex
   return { ...state, firsts: { ...state.firsts, [onceName(once)]: first } };
 }
 
-/** The state in the next revision, if that has just the writes of the draft. */
+/** Returns the state at the next revision, if that revision has exactly the draft's writes. */
 function afterChange(facts: Facts, state: State, made: Made, draft: Draft): State | undefined {
   const [now, next] = facts.revisions.slice(state.at);
   if (next?.changes.length !== draft.writes.size || next.atMs < made.sentMs) return undefined;

@@ -1,8 +1,13 @@
-/** Tests that the model of the store rejects a move whose result does not match its commit. */
+/**
+ * Tests that the store's reference model rejects a `move` whose result does not match the keys at
+ * its commit.
+ */
 import test from 'ava';
 import { storeModel } from './model.js';
 
-/** Each row is a revision: when the observer heard of it, and the keys that came or went. */
+/**
+ * Each row is a revision: when the observer received it, and the keys that were added or deleted.
+ */
 function revisionsOf(rows) {
   let keys = new Map();
   return [[0], ...rows].map(([atMs, ...names], revision) => {
@@ -49,7 +54,7 @@ const seesNoMore = (wentMs) => ({
   hasMore: false,
 });
 
-test('the model allows a move that takes the keys which exist at its commit', (t) => {
+test('the model accepts a move that takes the keys that exist at its commit', (t) => {
   const rows = [
     [10, 'a/2'],
     [190, 'a/2', 'b/2'],
@@ -59,7 +64,7 @@ test('the model allows a move that takes the keys which exist at its commit', (t
 });
 
 for (const [what, caseAt] of [
-  ['passes over a key that was added', passesOver],
+  ['skips a key that was added', passesOver],
   ['takes none of the keys that were added', takesNone],
   ['omits from hasMore a key that was deleted', seesNoMore],
 ]) {

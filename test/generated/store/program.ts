@@ -1,4 +1,7 @@
-/** Random calls of a store: keys, commits, TTLs, leases, locks and watches. */
+/**
+ * A generated program that makes random store calls: keys, transactions, TTLs, leases, locks and
+ * watches.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Event } from '../agent.js';
 import { observer } from '../clients.js';
@@ -20,7 +23,7 @@ export const storeProgram = (run: Run): Program => new StoreProgram(run);
 class StoreProgram implements Program {
   readonly #run: Run;
   readonly #revisions: Revision[] = [];
-  /** By handle: the event of its end, or the crash of its client. */
+  /** For each handle, the event that ended it, or the crash of its client. */
   readonly #ends = new Map<string, Event & { roundMs: number }>();
   #restRevision = 0;
   #hasCompacted = false;
@@ -40,7 +43,8 @@ class StoreProgram implements Program {
 
   draw(name: string): Call | undefined {
     const { dice, clients } = this.#run;
-    // A seed with two releases is dear, and what they disagree on is rare.
+    // Seeds with two releases are expensive and the releases rarely differ, so favor new
+    // combinations.
     const seeksNew = clients.isMixed || dice.fork('pairs').chance(0.2);
     const call = dice[seeksNew && dice.chance(0.6) ? 'newestCall' : 'call'](
       storeCalls,
@@ -161,7 +165,7 @@ class StoreProgram implements Program {
     return this.#hasCompacted || this.#run.history.rounds.some(({ hasFaults }) => hasFaults);
   }
 
-  /** `settle()` has taken the serial number of a write that was not done. */
+  /** Whether `settle()` has canceled the serial number of a write that was not applied. */
   #wasGivenUp(once): boolean {
     const isFirst = ({ call, outcome }: Made) =>
       call.options?.once?.serial === once.serial && outcome?.kind !== 'ok' && !outcome?.done;
@@ -218,7 +222,9 @@ class StoreProgram implements Program {
     };
   }
 
-  /** No waiter sleeps beside a free lock, and no place in the line is left behind. */
+  /**
+   * Checks that no waiter is blocked on a free lock, and that no abandoned waiter is still queued.
+   */
   #lockStalls(name: string, lines): string[] {
     const isOfName = ({ call }: Made) => locks.test(call.method) && call.args[0] === name;
     const waiters = this.#run.history.pending.filter(isOfName).length;
@@ -231,7 +237,10 @@ class StoreProgram implements Program {
     ];
   }
 
-  /** What a watch must have given, from the first revision that it has or must have. */
+  /**
+   * Returns the changes that a watch must have delivered, from its first actual or required
+   * revision.
+   */
   #changesOf({ call, outcome }: Made) {
     const { history } = this.#run;
     const given = history.events
