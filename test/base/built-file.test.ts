@@ -1,3 +1,4 @@
+/** Tests the options that `poolOptions()` sets for a Piscina worker pool. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -6,7 +7,7 @@ import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { directoryOf } from '../support/directory.js';
 
-test('the threads of a pool cannot require an ES module, so they import it', async (t) => {
+test('require() of ES modules is disabled in the threads of a pool, so they load the worker file with import()', async (t) => {
   const file = join(directoryOf(t), 'worker.mjs');
   writeFileSync(file, 'export default () => process.features.require_module;');
   const pool = new Piscina({ ...poolOptions(pathToFileURL(file)), maxThreads: 1 });

@@ -1,3 +1,7 @@
+/**
+ * Tests that the error codes match docs/errors.md and the source, and that errors survive being
+ * serialized and sent to another thread.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
@@ -12,7 +16,7 @@ import {
 
 const root = new URL('../../../', import.meta.url);
 
-/** The sections of a code's documentation, each with its text. */
+/** Maps each error code in docs/errors.md to the text of its section. */
 function documentedCodes(markdown: string): Map<string, string> {
   const [, ...sections] = markdown.split(/^## (?=RAFT_)/m);
   return new Map(
@@ -36,12 +40,12 @@ function sourceOf(folder: string): string {
 
 const documented = documentedCodes(readFileSync(new URL('docs/errors.md', root), 'utf8'));
 
-test('every code is a heading of docs/errors.md, and every heading there is a code', (t) => {
+test('every error code has a heading in docs/errors.md, and every RAFT_ heading there is an error code', (t) => {
   t.deepEqual([...documented.keys()].sort(), [...errorCodes].sort());
   t.is(new Set(errorCodes).size, errorCodes.length);
 });
 
-test('every code is documented with its meaning, the outcome, and what to do', (t) => {
+test('the documentation of every error code has the sections Meaning, Outcome and What to do', (t) => {
   for (const [code, text] of documented) {
     for (const part of ['Meaning', 'Outcome', 'What to do']) {
       const [, sentence = ''] = text.split(`- **${part}.** `);
@@ -50,14 +54,14 @@ test('every code is documented with its meaning, the outcome, and what to do', (
   }
 });
 
-test('every code is used somewhere in src', (t) => {
+test('every declared error code is used somewhere in src/', (t) => {
   const source = sourceOf('src/');
   const unused = errorCodes.filter((code) => !source.includes(`'${code}'`));
 
   t.deepEqual(unused, [], 'remove it from src/base/errors.ts and docs/errors.md');
 });
 
-test('every code that is named in src exists', (t) => {
+test('every error code that is mentioned in src/ is declared', (t) => {
   const named = new Set(sourceOf('src/').match(/\bRAFT_[A-Z_]+/g));
   const known: ReadonlySet<string> = new Set(errorCodes);
 
@@ -67,7 +71,7 @@ test('every code that is named in src exists', (t) => {
   );
 });
 
-test('an error keeps code, details, cause and stack across a thread', (t) => {
+test('a RaftError keeps its code, details, cause and stack when it is sent to another thread', (t) => {
   const cause = new RaftError('RAFT_NO_QUORUM', 'n2 did not answer', { details: { nodeId: 'n2' } });
   const error = new RaftError('RAFT_TIMEOUT', 'no answer within 5 ms', {
     cause,
@@ -84,7 +88,7 @@ test('an error keeps code, details, cause and stack across a thread', (t) => {
   t.like(received.cause, { details: { nodeId: 'n2' }, stack: cause.stack });
 });
 
-test('JSON.stringify keeps code and details', (t) => {
+test('JSON.stringify() of a RaftError includes its code, message and details', (t) => {
   const error = new RaftError('RAFT_NOT_LEADER', 'n1 leads', { details: { leaderId: 'n1' } });
 
   t.like(JSON.parse(JSON.stringify({ error })), {
@@ -92,7 +96,7 @@ test('JSON.stringify keeps code and details', (t) => {
   });
 });
 
-test('a foreign error keeps its name and code across a thread', (t) => {
+test('an error that is not a RaftError keeps its name and code when it is sent to another thread', (t) => {
   const foreign = Object.assign(new TypeError('no memory'), { code: 'ERR_WORKER_OUT_OF_MEMORY' });
 
   const received = unpackError(structuredClone(packError(foreign)));
@@ -103,14 +107,14 @@ test('a foreign error keeps its name and code across a thread', (t) => {
   t.throws(() => RaftError.fromJSON(packError(foreign)), { code: 'RAFT_BROKEN_INVARIANT' });
 });
 
-test('a thrown value that is not an Error can be packed too', (t) => {
+test('packError() turns a thrown value that is not an Error into a readable message', (t) => {
   t.is(unpackError(packError('just text')).message, 'just text');
   t.is(unpackError(packError(undefined)).message, 'a thrown undefined: undefined');
   t.is(unpackError(packError(Symbol('s'))).message, 'a thrown symbol: Symbol(s)');
   t.is(unpackError(packError(Object.create(null))).message, 'a thrown object');
 });
 
-test('a cause of another context, or a plain copy of one, keeps its message and stack', (t) => {
+test('toJSON() keeps the message and stack of a cause that comes from another VM context or is a plain object', (t) => {
   const copy = { __proto__: null, name: 'TypeError', message: 'no', stack: 'TypeError: no' };
 
   for (const cause of [copy, runInNewContext('new TypeError("no")')]) {
@@ -120,7 +124,7 @@ test('a cause of another context, or a plain copy of one, keeps its message and 
   }
 });
 
-test('a cycle of causes is cut, not followed for ever', (t) => {
+test('packError() truncates a circular chain of causes instead of looping forever', (t) => {
   const error = new Error('outer');
   error.cause = new Error('inner', { cause: error });
 
@@ -131,7 +135,7 @@ test('a cycle of causes is cut, not followed for ever', (t) => {
   t.is(depth, 9);
 });
 
-test('a code is recognised without instanceof', (t) => {
+test('isRaftError() recognizes an Error by its code, even if it is not an instance of RaftError', (t) => {
   const copy = Object.assign(new Error('from another thread'), { code: 'RAFT_LOG_FULL' });
 
   t.true(isRaftError(copy));
@@ -141,7 +145,7 @@ test('a code is recognised without instanceof', (t) => {
   t.false(isRaftError(new Error('no code')));
 });
 
-test('an error of another copy of balsa is a RaftError, too', async (t) => {
+test('an error from another loaded copy of balsa passes instanceof RaftError', async (t) => {
   const { href } = new URL('../../src/base/errors.js?copy', import.meta.url);
   const copy = await import(href);
 
@@ -149,7 +153,7 @@ test('an error of another copy of balsa is a RaftError, too', async (t) => {
   t.false(Object.assign(new Error('late'), { code: 'RAFT_TIMEOUT' }) instanceof RaftError);
 });
 
-test('a subclass of RaftError recognises only its own errors', (t) => {
+test('instanceof with a subclass of RaftError matches only instances of that subclass', (t) => {
   class OwnError extends RaftError {}
 
   t.true(new OwnError('RAFT_TIMEOUT', 'late') instanceof OwnError);

@@ -1,3 +1,7 @@
+/**
+ * Tests the validation of options: defaults, error messages, and telling a network address from a
+ * directory path.
+ */
 import { mkdirSync } from 'node:fs';
 import test from 'ava';
 import { RaftError } from '../../src/base/errors.js';
@@ -45,12 +49,12 @@ function refusalOf(act: () => unknown): RaftError {
   throw new Error('nothing was refused');
 }
 
-test('null stands for a default, but does not switch an option off', (t) => {
+test("null selects an option's default, but is rejected for an optional option that has no default", (t) => {
   t.deepEqual(checkOptions(boat, { crew: null, seats: null, sail: null }), checkOptions(boat, {}));
   t.regex(refusalOf(() => checkOptions(boat, { name: null })).message, /^name is null/);
 });
 
-test('an option that is not given has its default, which may follow from those above it', (t) => {
+test('an omitted option gets its default, which can depend on the options declared before it', (t) => {
   const sail = { isSet: true, colour: 'white' } as const;
 
   t.deepEqual(checkOptions(boat, {}), { crew: 2, seats: 4, name: undefined, sail });
@@ -90,13 +94,13 @@ for (const [given, message, option = message.split(' ', 1)[0]] of refused) {
   });
 }
 
-test('an option without a default has to be given', (t) => {
+test('omitting an option that has no default is an error', (t) => {
   const error = refusalOf(() => checkOption(decimal({ min: 0, max: 1 }), 'rate', undefined));
 
   t.is(error.message, 'rate is undefined; expected a number from 0 to 1');
 });
 
-test('a number can be asked to be more than nothing', (t) => {
+test('an option that must be a positive number rejects zero, negative numbers, NaN and BigInts', (t) => {
   const duration = decimal({ min: Number.MIN_VALUE });
 
   t.is(checkOption(duration, 'ms', 0.5), 0.5);
@@ -157,7 +161,7 @@ test('any value can be described in one short line and rejected', (t) => {
   }
 });
 
-test('an address, even a malformed one, is distinguished from a path', (t) => {
+test('isAddress() tells a network address, even a malformed one, from a directory path', (t) => {
   const hosts = ['127.0.0.1', 'localhost', '[::1]', '::1', 'h:2379', 'ann@h:2379', ' 10.0.0.1/'];
   const urls = ['etcd://h', 'ETCD:/h', 'etcd//h', 'http://h', '', 'undefined'];
   const paths = ['data', './127.0.0.1', '/a/h:2379', 'C:\\data', 'c:data', '1.2.3', 'localhost2'];
@@ -165,11 +169,14 @@ test('an address, even a malformed one, is distinguished from a path', (t) => {
   t.deepEqual([...hosts, ...urls, ...paths].filter(isAddress), [...hosts, ...urls]);
 });
 
-test.serial('a directory that 0.3.0 has made of a short host stays a directory', (t) => {
-  const before = process.cwd();
-  process.chdir(directoryOf(t));
-  t.teardown(() => process.chdir(before));
-  for (const name of ['h:2379', '127.0.0.1']) mkdirSync(name);
+test.serial(
+  'a name like h:2379 is treated as a path if that directory exists, as 0.3.0 may have created it',
+  (t) => {
+    const before = process.cwd();
+    process.chdir(directoryOf(t));
+    t.teardown(() => process.chdir(before));
+    for (const name of ['h:2379', '127.0.0.1']) mkdirSync(name);
 
-  t.deepEqual(['h:2379', '127.0.0.1'].map(isAddress), [false, true]);
-});
+    t.deepEqual(['h:2379', '127.0.0.1'].map(isAddress), [false, true]);
+  },
+);

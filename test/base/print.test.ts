@@ -1,4 +1,7 @@
-/** Whatever prints a value does work in proportion to what it prints. */
+/**
+ * Tests the functions that print values for messages and the dashboard. They truncate their output,
+ * and their work must be proportional to the length of the output, not to the size of the value.
+ */
 import { inspect } from 'node:util';
 import test from 'ava';
 import fc from 'fast-check';
@@ -31,36 +34,52 @@ function orThrown(print: () => string | undefined): string | undefined {
   }
 }
 
-test.serial('the printers give the beginning of what inspect, JSON and String give', (t) => {
-  const layout = { breakLength: Infinity, compact: true, maxArrayLength: 3, maxStringLength: 200 };
-  const law = fc.property(anyValue, anyLength, fc.nat(3), (part, lengthMax, depth) => {
-    const value = [part, Object.assign(new Error('why', { cause: part }), { stack: 'E' }), part];
-    const options = { ...layout, depth };
-    const json = orThrown(() => JSON.stringify(part));
-    const text = orThrown(() => String(part));
+test.serial(
+  'the truncating printers return a prefix of what inspect(), JSON.stringify() and String() return',
+  (t) => {
+    const layout = {
+      breakLength: Infinity,
+      compact: true,
+      maxArrayLength: 3,
+      maxStringLength: 200,
+    };
+    const law = fc.property(anyValue, anyLength, fc.nat(3), (part, lengthMax, depth) => {
+      const value = [part, Object.assign(new Error('why', { cause: part }), { stack: 'E' }), part];
+      const options = { ...layout, depth };
+      const json = orThrown(() => JSON.stringify(part));
+      const text = orThrown(() => String(part));
 
-    const whole = inspect(value, options);
-    t.is(inspectText(value, { ...options, lengthMax }), shortened(whole, lengthMax));
-    if (json !== 'thrown') t.is(jsonText(part, { lengthMax }), json && shortened(json, lengthMax));
-    if (text !== 'thrown') t.is(stringText(part, lengthMax), shortened(text, lengthMax));
-  });
+      const whole = inspect(value, options);
+      t.is(inspectText(value, { ...options, lengthMax }), shortened(whole, lengthMax));
+      if (json !== 'thrown')
+        t.is(jsonText(part, { lengthMax }), json && shortened(json, lengthMax));
+      if (text !== 'thrown') t.is(stringText(part, lengthMax), shortened(text, lengthMax));
+    });
 
-  fc.assert(law, runs);
-});
+    fc.assert(law, runs);
+  },
+);
 
-test.serial('the page shows a long value, a cycle and a large Map as inspect does', (t) => {
-  const rows = Array.from({ length: 900 }, (_, id) => ({ id, tags: ['a'], text: 'x'.repeat(50) }));
-  const cycle = { rows: rows.slice(0, 2), self: {} };
-  cycle.self = cycle;
-  const map = new Map(rows.map((row) => [row.id, row]));
+test.serial(
+  'the dashboard prints long arrays, circular objects, Maps and Sets like inspect(), truncated',
+  (t) => {
+    const rows = Array.from({ length: 900 }, (_, id) => ({
+      id,
+      tags: ['a'],
+      text: 'x'.repeat(50),
+    }));
+    const cycle = { rows: rows.slice(0, 2), self: {} };
+    cycle.self = cycle;
+    const map = new Map(rows.map((row) => [row.id, row]));
 
-  for (const value of [rows, cycle, map, new Set(rows), Object.fromEntries(map)]) {
-    const whole = inspect(value, { depth: 20, maxArrayLength: 1_000 });
-    t.is(textOf(value, 10_000), shortened(whole, 10_000));
-  }
-});
+    for (const value of [rows, cycle, map, new Set(rows), Object.fromEntries(map)]) {
+      const whole = inspect(value, { depth: 20, maxArrayLength: 1_000 });
+      t.is(textOf(value, 10_000), shortened(whole, 10_000));
+    }
+  },
+);
 
-/** Each printer asks an object for its tag, or for `toJSON`, whenever it comes to it. */
+/** Counts visits to objects. A printer reads an object's tag or its `toJSON` on every visit. */
 let visits = 0;
 const visitsMax = 500_000;
 
@@ -115,7 +134,7 @@ const printers: Record<string, [lengthMax: number, print: (value) => string | Pr
   'the value view': [2_001, (value) => textOf(value, 2_000)],
   'a preview': [201, previewOf],
   'the console': [2_001, (value) => new Console({ get: () => value }, null).run('n1', 'get a')],
-  'a refused option': [200, describe],
+  'a rejected option': [200, describe],
   'a call in a simulation': [81, valueText],
   'a history': [60, formatValue],
   'the error of a job': [2_000, (value) => jobErrorOf({ value }).message],
@@ -124,7 +143,7 @@ const printers: Record<string, [lengthMax: number, print: (value) => string | Pr
 };
 
 test.serial(
-  'each printer stops at its length, whatever the shape of the value @slow',
+  'every printer limits its output and its work, even for huge, circular or deeply nested values @slow',
   async (t) => {
     for (const [shape, make] of Object.entries(values)) {
       const value = make();
@@ -140,20 +159,30 @@ test.serial(
   },
 );
 
-test.serial('a huge BigInt is shown by its size, and a shorter one by its digits', (t) => {
-  t.is(previewOf({ n: -(1n << 4_000_000n) }), '{ n: BigInt { digitsMin: 10000 } }');
-  t.is(previewOf(10n ** 9_000n), `1${'0'.repeat(199)}…`);
-});
+test.serial(
+  'the preview of a huge BigInt shows only its size, while that of a smaller one shows its first digits',
+  (t) => {
+    t.is(previewOf({ n: -(1n << 4_000_000n) }), '{ n: BigInt { digitsMin: 10000 } }');
+    t.is(previewOf(10n ** 9_000n), `1${'0'.repeat(199)}…`);
+  },
+);
 
-test.serial('a message calls no getter and no trap of a value that it cuts', (t) => {
-  const fail = (): never => t.fail();
-  const value = Object.defineProperty({ proxy: new Proxy({}, { ownKeys: fail, get: fail }) }, 'a', {
-    get: fail,
-    enumerable: true,
-  });
+test.serial(
+  'describing a large object for an error message calls none of its getters or proxy traps',
+  (t) => {
+    const fail = (): never => t.fail();
+    const value = Object.defineProperty(
+      { proxy: new Proxy({}, { ownKeys: fail, get: fail }) },
+      'a',
+      {
+        get: fail,
+        enumerable: true,
+      },
+    );
 
-  t.regex(
-    describe(Object.assign(value, Object.fromEntries(wide(1)))),
-    /^{ proxy: {}, a: \[Getter]/,
-  );
-});
+    t.regex(
+      describe(Object.assign(value, Object.fromEntries(wide(1)))),
+      /^{ proxy: {}, a: \[Getter]/,
+    );
+  },
+);

@@ -1,3 +1,7 @@
+/**
+ * Tests `Prng`, the seeded pseudorandom number generator that makes simulations reproducible. A
+ * fork is a child generator that is derived from its parent's seed and a label.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
@@ -6,7 +10,7 @@ const take = <T>(count: number, draw: () => T): T[] => Array.from({ length: coun
 
 const seeds = fc.oneof(fc.maxSafeInteger(), fc.string());
 
-test('the generator is xoshiro128** 1.1 (vectors of the reference implementation)', (t) => {
+test('the output matches the test vectors of the xoshiro128** 1.1 reference implementation', (t) => {
   const prng = Prng.fromState([1, 2, 3, 4]);
 
   const drawn = take(10, () => prng.uint32());
@@ -20,13 +24,13 @@ test('the generator is xoshiro128** 1.1 (vectors of the reference implementation
   );
 });
 
-test('a state of zeros is left', (t) => {
+test('a generator that is initialized with an all-zero state still produces nonzero numbers', (t) => {
   const prng = Prng.fromState([0, 0, 0, 0]);
 
   t.true(take(20, () => prng.uint32()).some((word) => word !== 0));
 });
 
-test('a seed means the same draws in every release', (t) => {
+test('known seeds produce the recorded numbers, which must stay the same in every release', (t) => {
   const draws = (seed: number | string) => {
     const prng = new Prng(seed);
     return take(3, () => prng.uint32());
@@ -40,7 +44,7 @@ test('a seed means the same draws in every release', (t) => {
   t.is(new Prng(1).fork(7).uint32(), 3299525345);
 });
 
-test('the same seed gives the same draws', (t) => {
+test('two generators with the same seed produce the same numbers', (t) => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const [first, second] = [new Prng(seed), new Prng(seed)];
@@ -53,7 +57,7 @@ test('the same seed gives the same draws', (t) => {
   t.pass();
 });
 
-test('different seeds give different draws', (t) => {
+test('generators with similar but different seeds produce different numbers', (t) => {
   const near = [0, 1, -1, 2, 2 ** 32, 2 ** 32 + 1, 2 ** 52, '', '0', '1', '\u0000', '01', '10'];
 
   const first = near.map((seed) => new Prng(seed).next());
@@ -68,7 +72,7 @@ test('a seed that is not a safe integer is rejected', (t) => {
   }
 });
 
-test('next is uniform over 0 (inclusive) to 1 (exclusive)', (t) => {
+test('next() is uniformly distributed from 0 (inclusive) to 1 (exclusive)', (t) => {
   const prng = new Prng(7);
   const count = 50_000;
   const drawn = take(count, () => prng.next());
@@ -84,7 +88,7 @@ test('next is uniform over 0 (inclusive) to 1 (exclusive)', (t) => {
   );
 });
 
-test('int gives every number from min to max equally often', (t) => {
+test('int() returns every number from min to max equally often', (t) => {
   const prng = new Prng(8);
   const counts = new Array<number>(7).fill(0);
 
@@ -97,8 +101,8 @@ test('int gives every number from min to max equally often', (t) => {
   t.true(chiSquare(counts, 5_000) < 22.5, 'p > 0.001 for 6 degrees of freedom');
 });
 
-test('int is not biased where the span does not divide 2^32', (t) => {
-  // Of 3 * 2^30 values a plain remainder would draw the first third twice as often as the others.
+test('int() is unbiased when the size of the range does not divide 2^32', (t) => {
+  // With 3 * 2^30 values, a plain modulo would pick the first third twice as often as each other.
   const prng = new Prng(9);
   const third = 2 ** 30;
   const counts = [0, 0, 0];
@@ -111,7 +115,7 @@ test('int is not biased where the span does not divide 2^32', (t) => {
   t.true(chiSquare(counts, 3_000) < 13.8, 'p > 0.001 for 2 degrees of freedom');
 });
 
-test('int stays between its bounds, whatever they are', (t) => {
+test('int() returns an integer between min and max for arbitrary bounds', (t) => {
   const bound = fc.maxSafeInteger();
   fc.assert(
     fc.property(bound, bound, seeds, (some, other, seed) => {
@@ -124,7 +128,7 @@ test('int stays between its bounds, whatever they are', (t) => {
   t.is(new Prng(1).int(5, 5), 5);
 });
 
-test('a request for a random value that cannot be generated is rejected', (t) => {
+test('int(), pick() and chance() throw a RangeError for an invalid range, list or probability', (t) => {
   const prng = new Prng(1);
 
   t.throws(() => prng.int(2, 1), { instanceOf: RangeError });
@@ -135,7 +139,7 @@ test('a request for a random value that cannot be generated is rejected', (t) =>
   t.throws(() => prng.chance(Number.NaN), { instanceOf: RangeError });
 });
 
-test('chance is true as often as it says, never for 0 and always for 1', (t) => {
+test('chance() returns true with the given probability: never for 0 and always for 1', (t) => {
   const prng = new Prng(10);
   const share = (probability: number) =>
     take(10_000, () => prng.chance(probability)).filter(Boolean).length / 10_000;
@@ -145,7 +149,7 @@ test('chance is true as often as it says, never for 0 and always for 1', (t) => 
   t.true(Math.abs(share(0.1) - 0.1) < 0.012);
 });
 
-test('chance draws equally much whatever the probability is', (t) => {
+test('chance() advances the generator by the same amount for every probability', (t) => {
   const after = (probability: number) => {
     const prng = new Prng(11);
     prng.chance(probability);
@@ -156,7 +160,7 @@ test('chance draws equally much whatever the probability is', (t) => {
   t.is(after(0), after(0.5));
 });
 
-test('shuffle keeps the elements, leaves the list alone and reaches every order equally', (t) => {
+test('shuffle() returns every permutation equally often, and does not modify its input', (t) => {
   const prng = new Prng(12);
   const list = ['a', 'b', 'c'];
   const counts = new Map<string, number>();
@@ -171,7 +175,7 @@ test('shuffle keeps the elements, leaves the list alone and reaches every order 
   t.true(chiSquare([...counts.values()], 1_000) < 20.6, 'p > 0.001 for 5 degrees of freedom');
 });
 
-test('pick takes every element equally often', (t) => {
+test('pick() returns every element equally often', (t) => {
   const prng = new Prng(13);
   const counts = [0, 0, 0, 0];
 
@@ -183,7 +187,7 @@ test('pick takes every element equally often', (t) => {
   t.true(chiSquare(counts, 2_000) < 16.3, 'p > 0.001 for 3 degrees of freedom');
 });
 
-test('a fork depends on seed and label alone, not on what was drawn', (t) => {
+test('a fork depends only on the seed and the label, not on the numbers that its parent has generated', (t) => {
   fc.assert(
     fc.property(seeds, seeds, fc.nat(20), (seed, label, draws) => {
       const [untouched, used] = [new Prng(seed), new Prng(seed)];
@@ -195,7 +199,7 @@ test('a fork depends on seed and label alone, not on what was drawn', (t) => {
   t.pass();
 });
 
-test('a fork leaves its parent where it was', (t) => {
+test('creating and using a fork does not advance its parent', (t) => {
   const [forked, plain] = [new Prng(3), new Prng(3)];
 
   forked.fork('child').next();
@@ -203,7 +207,7 @@ test('a fork leaves its parent where it was', (t) => {
   t.is(forked.next(), plain.next());
 });
 
-test('forks differ by label, by the kind of label, by parent and from their parent', (t) => {
+test('forks with different labels, label types or parents differ from each other and from their parent', (t) => {
   const prng = new Prng(4);
   const family = [
     prng,
@@ -219,7 +223,7 @@ test('forks differ by label, by the kind of label, by parent and from their pare
   t.is(new Set(family.map((one) => one.next())).size, family.length);
 });
 
-test('the first draws of neighbouring forks are uniform and independent of each other', (t) => {
+test('the first numbers of forks with consecutive labels are uniformly distributed and independent', (t) => {
   const prng = new Prng(14);
   const count = 20_000;
   const first = Array.from({ length: count }, (_, label) => prng.fork(label).next());

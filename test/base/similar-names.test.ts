@@ -1,3 +1,7 @@
+/**
+ * Tests the "Did you mean …?" suggestions for misspelled option and node names, and that error
+ * messages mask passwords.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import {
@@ -40,7 +44,7 @@ const cases = {
   jobId: ['id'],
   dataDirectory: ['dataDir'],
   '--no-basline': ['--no-baseline'],
-  // These are spelt like a valid name, but mean something else.
+  // These are spelled like a valid name, but mean something else.
   ...{ learner: [], '--no-write': [], '--baseline': [], minAttempts: [] },
   // Nothing is close to these.
   ...{ '': [], ms: [], to: [], ids2: [], colour: [], noSuchOption: [], '--': [], 名前: [] },
@@ -52,7 +56,7 @@ for (const [given, expected] of Object.entries(cases)) {
   });
 }
 
-test('a name is found in any case and word order, with any separator and unit', (t) => {
+test('an option name is suggested regardless of case, word order, separator and unit suffix', (t) => {
   const misspelt = fc
     .constantFrom(...options.filter((name) => /^\w+$/.test(name)))
     .chain((name) => {
@@ -75,7 +79,7 @@ test('a name is found in any case and word order, with any separator and unit', 
   );
 });
 
-test('an unknown option gets a suggestion, or else the list of options', (t) => {
+test('the error for an unknown option suggests a similar name, or lists all options if none is similar', (t) => {
   const table = { attemptsMax: flag(false), restart: group({ delayMs: flag(false) }, {}) };
   const errorOf = (given) => t.throws(() => checkOptions(table, given));
 
@@ -93,7 +97,7 @@ test('an unknown option gets a suggestion, or else the list of options', (t) => 
   );
 });
 
-test('a node with another number is not taken for a typo', (t) => {
+test('a misspelled node id gets a suggestion, but an id that differs only in its number does not', (t) => {
   const messageOf = (id) => unknownNode(id, ['n1', 'node2', 'leader']).message;
 
   t.is(messageOf('N1'), "Unknown node 'N1'. Did you mean 'n1'?");
@@ -101,7 +105,7 @@ test('a node with another number is not taken for a typo', (t) => {
   t.is(messageOf('node3'), "Unknown node 'node3'. Expected one of n1, node2, leader.");
 });
 
-test('an error does not repeat a password that is part of an invalid value', (t) => {
+test('the error for an invalid value masks a password inside that value', (t) => {
   for (const value of [
     'etcd://ann:S3cret@host',
     'etcd://host?password=S3cret&user=ann',

@@ -1,4 +1,7 @@
-/** The seeds of the cache, in the form of the other simulators. It runs in a copy (copy.ts). */
+/**
+ * Provides `runSeeds` for cache mutants: it runs generated cache programs and names the violated
+ * invariant. This file runs inside the mutated copy of the source (see copy.ts).
+ */
 import { cacheProgram } from '../generated/cache/program.js';
 import { runEmbedded } from '../generated/embedded.js';
 import { generatedSeeds } from './generated-seeds.js';

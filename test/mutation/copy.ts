@@ -1,17 +1,23 @@
-/** A copy of what the simulator runs, with a bug of the past in it. The product holds no switch. */
+/**
+ * Creates a copy of the compiled source with one bug injected, for the simulator to run. Using a
+ * copy means that the product needs no switches for enabling bugs.
+ */
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import type { Mutant } from './mutant.js';
 
 /** This file is dist/test/mutation/copy.js. */
 const sources = new URL('../../src/', import.meta.url);
-/** Beside dist/src, so that packages are found from there. */
+/** Copies are placed next to dist/src, so that their package imports resolve. */
 const copies = new URL('../../mutation/', import.meta.url);
 
-/** The simulator needs none of these. */
+/** Folders that the simulator does not need, which are not copied. */
 const unused = ['cli'];
 
-/** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
+/**
+ * Returns the path of the mutant's simulation below test/, if it is not part of src/. That file is
+ * copied too, so that it imports the mutated source.
+ */
 export function seedsTestOf(mutant: Mutant): string | undefined {
   const simulator = (['sharing', 'ownership', 'directories'] as const).find((one) => mutant[one]);
   if (simulator !== undefined) return `lab/sim/${simulator}/simulation.js`;
@@ -20,8 +26,8 @@ export function seedsTestOf(mutant: Mutant): string | undefined {
 }
 
 /**
- * The changed files of a mutant by their names, with their new texts. Rejects if an edit finds
- * its place not at all, or more than once.
+ * Applies a mutant's edits, and returns the new contents by file name. Rejects unless the text that
+ * an edit looks for occurs exactly once.
  */
 export async function editedFiles({ id, edits }: Mutant): Promise<Map<string, string>> {
   const files = new Map<string, string>();
@@ -37,7 +43,7 @@ export async function editedFiles({ id, edits }: Mutant): Promise<Map<string, st
   return files;
 }
 
-/** Makes the copy; resolves to its root. Disposing it takes it away. */
+/** Creates the copy and resolves to its root directory. Disposing the result deletes the copy. */
 export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDisposable> {
   const root = new URL(`${mutant.id}/`, copies);
   await rm(root, { recursive: true, force: true });
@@ -60,7 +66,7 @@ export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDis
   };
 }
 
-/** Copies a file below test/, and all of test/ that it imports. */
+/** Copies a file below test/, together with all test files that it imports. */
 async function copyTest(first: string, root: URL): Promise<void> {
   const names = new Set([first]);
   for (const name of names) {

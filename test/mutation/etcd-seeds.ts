@@ -1,4 +1,7 @@
-/** The seeds of the simulated etcd, in the form of the other simulators. It runs in a copy (copy.ts). */
+/**
+ * Provides `runSeeds` for etcd mutants: it runs generated programs against the simulated etcd and
+ * names the violated invariant. This file runs inside the mutated copy of the source (see copy.ts).
+ */
 import { runGenerated } from '../etcd/simulated/generated.js';
 import { generatedSeeds } from './generated-seeds.js';
 

@@ -1,8 +1,11 @@
-/** The seeds of a generated program, in the form of the other simulators. */
+/** Adapts a generated test program to the `runSeeds` interface that the mutation tests call. */
 import type { SeedsTask } from '../../src/lab/sim/simulation.js';
 import type { History } from '../generated/history.js';
 
-/** `invariants`: by what the program reports. The search stops at the first seed that fails. */
+/**
+ * Returns a `runSeeds` function that stops at the first failing seed. `invariants` maps patterns in
+ * the failure message to the name of the violated invariant.
+ */
 export function generatedSeeds(
   run: (seed: number) => Promise<History>,
   invariants: readonly (readonly [RegExp, string])[],

@@ -1,4 +1,8 @@
-/** The simulator finds the bugs of the mutation tests when they are brought back. */
+/**
+ * Tests that the simulator detects the bugs that the mutation tests inject, and tests `checkBug()`,
+ * which verifies the recorded results. A mutant is a copy of the source with one bug injected. A
+ * pinned scenario is a scripted sequence of events that triggers a rare bug.
+ */
 
 import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
@@ -19,7 +23,7 @@ import { mutants } from './mutants.js';
 import { base, crash } from './plan.js';
 import { checkBug, findByScenario, findBySeed, searchSeedsMax, withoutBug } from './search.js';
 
-/** Found by one of the first seeds. `npm run mutation` looks for all bugs. */
+/** Bugs that one of the first few seeds detects. `npm run mutation` covers all bugs. */
 const early = [
   'vote-before-disk',
   'one-node-too-few',
@@ -48,7 +52,7 @@ async function find(t: ExecutionContext, mutant: Mutant, seedsMax: number) {
   return (await findBySeed(poolOf(t), mutant, { recorded, seedsMax })) ?? {};
 }
 
-soak('the mutation score check detects a seed that no longer catches its bug', async (t) => {
+soak('checkBug() passes for a real mutant, and fails when no seed detects a bug', async (t) => {
   const [mutant, recorded] = [mutantOf('one-node-too-few'), recordOf('one-node-too-few')];
   const pool = poolOf(t);
 
@@ -59,7 +63,7 @@ soak('the mutation score check detects a seed that no longer catches its bug', a
   });
 });
 
-/** A bug that only these seeds show. The simulator is replaced, so that they never move. */
+/** A fake bug that only `seeds` detect. It replaces the simulator, so the seeds never change. */
 function shownBy(id: string, seeds: number[], text = 'a text'): Mutant {
   const find = 'export async function runScenario(scenario, options = {}) {';
   const violation = `${JSON.stringify(seeds)}.includes(scenario.seed) ? { invariant: 'it holds', text: '${text}' } : undefined`;
@@ -70,7 +74,7 @@ function shownBy(id: string, seeds: number[], text = 'a text'): Mutant {
 const swarm = { seed: 1, invariant: 'it holds' };
 
 soak(
-  'the check tries more seeds, up to its limit, when the catching seed has changed',
+  'when the recorded seed no longer detects the bug, checkBug() tries other seeds, up to seedsMax',
   async (t) => {
     const check = (seedsMax) =>
       checkBug(pool, shownBy('moved', [3]), { recorded: { swarm, pinned: null }, seedsMax });
@@ -81,33 +85,39 @@ soak(
   },
 );
 
-soak('a recorded seed that breaks another invariant has moved, too', async (t) => {
-  const recorded = { swarm: { seed: 1, invariant: 'another one' }, pinned: null };
+soak(
+  "checkBug() reports 'moved' when the recorded seed violates a different invariant than recorded",
+  async (t) => {
+    const recorded = { swarm: { seed: 1, invariant: 'another one' }, pinned: null };
 
-  t.deepEqual(await checkBug(poolOf(t), shownBy('other', [1]), { recorded, seedsMax }), {
-    kind: 'moved',
-    text: "seed 1 breaks 'it holds'",
-  });
-});
+    t.deepEqual(await checkBug(poolOf(t), shownBy('other', [1]), { recorded, seedsMax }), {
+      kind: 'moved',
+      text: "seed 1 breaks 'it holds'",
+    });
+  },
+);
 
-soak('a scenario that misses its bug is tried with other seeds', async (t) => {
-  const mutant = { ...shownBy('scenario', [3]), scenario: pinned[0].scenario };
-  const recorded = { swarm: null, pinned: { invariant: 'it holds' } };
+soak(
+  'when a pinned scenario no longer detects its bug, checkBug() retries it with other seeds',
+  async (t) => {
+    const mutant = { ...shownBy('scenario', [3]), scenario: pinned[0].scenario };
+    const recorded = { swarm: null, pinned: { invariant: 'it holds' } };
 
-  t.deepEqual(await checkBug(poolOf(t), mutant, { recorded, seedsMax }), {
-    kind: 'moved',
-    text: "its scenario with seed 3 breaks 'it holds'",
-  });
-});
+    t.deepEqual(await checkBug(poolOf(t), mutant, { recorded, seedsMax }), {
+      kind: 'moved',
+      text: "its scenario with seed 3 breaks 'it holds'",
+    });
+  },
+);
 
-test('a scenario that the swarm has drawn is drawn again for another seed', (t) => {
+test('reseeded() regenerates a randomly generated scenario, but changes only the seed of a scripted one', (t) => {
   const written = { ...base, faults: [], operations: [] };
 
   t.deepEqual(reseeded(drawScenario(67), 68), drawScenario(68));
   t.deepEqual(reseeded(written, 68), { ...written, seed: 68 });
 });
 
-soak('a run that also breaks the code without the bug has not found the bug', async (t) => {
+soak('checkBug() fails if the scenario also violates an invariant without the bug', async (t) => {
   // No cluster has a leader 10 ms after all of its nodes were down.
   const faults = [crash(0, base.safetyMs, 'n1', 'n2', 'n3')];
   const scenario = { ...base, faults, operations: [], livenessMs: 10 };
@@ -120,17 +130,20 @@ soak('a run that also breaks the code without the bug has not found the bug', as
   t.regex(text, /seed 3 breaks 'it holds', and '.+' without the bug$/);
 });
 
-soak('an edit that uses a lost name does not count as a bug that was found', async (t) => {
-  const mutant = shownBy('outdated', [1], 'n1: oldName is not defined');
-  const recorded = { swarm, pinned: null };
+soak(
+  "checkBug() throws if a mutant's edit refers to a variable that no longer exists",
+  async (t) => {
+    const mutant = shownBy('outdated', [1], 'n1: oldName is not defined');
+    const recorded = { swarm, pinned: null };
 
-  await t.throwsAsync(checkBug(poolOf(t), mutant, { recorded, seedsMax }), {
-    message: /^outdated: its edits do not fit the source/,
-  });
-});
+    await t.throwsAsync(checkBug(poolOf(t), mutant, { recorded, seedsMax }), {
+      message: /^outdated: its edits do not fit the source/,
+    });
+  },
+);
 
 for (const id of early) {
-  soak(`the swarm finds ${id} within ${seedsMax} seeds`, async (t) => {
+  soak(`random simulation detects ${id} within ${seedsMax} seeds`, async (t) => {
     const { seed, invariant } = await find(t, mutantOf(id), seedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
@@ -139,17 +152,20 @@ for (const id of early) {
 }
 
 for (const mutant of [...members, ...coordinator, ...ownership, ...directories]) {
-  soak(`the swarm with changes finds ${mutant.id} within ${searchSeedsMax} seeds`, async (t) => {
-    t.timeout(hangMs);
-    const { seed, invariant } = await find(t, mutant, searchSeedsMax);
+  soak(
+    `the membership or data directory simulation detects ${mutant.id} within ${searchSeedsMax} seeds`,
+    async (t) => {
+      t.timeout(hangMs);
+      const { seed, invariant } = await find(t, mutant, searchSeedsMax);
 
-    t.log(`seed ${seed}: ${invariant}`);
-    t.true(seed !== undefined);
-  });
+      t.log(`seed ${seed}: ${invariant}`);
+      t.true(seed !== undefined);
+    },
+  );
 }
 
 for (const mutant of sharing) {
-  soak(`the seeds of a shared store find ${mutant.id}`, async (t) => {
+  soak(`the shared store simulation detects ${mutant.id}`, async (t) => {
     t.timeout(hangMs);
 
     t.not((await find(t, mutant, searchSeedsMax)).seed, undefined);
@@ -159,7 +175,7 @@ for (const mutant of sharing) {
 for (const mutant of pinned) {
   const register = mutant === pinned[0] ? test.serial : soak;
   register(
-    `the scenario of ${mutant.id} breaks something, and nothing without it @slow`,
+    `the pinned scenario of ${mutant.id} violates an invariant with the bug, and none without it @slow`,
     async (t) => {
       const { seed, invariant } = (await findByScenario(poolOf(t), mutant, searchSeedsMax)) ?? {};
 
@@ -170,13 +186,13 @@ for (const mutant of pinned) {
   );
 }
 
-soak('without a bug the same seeds break nothing', async (t) => {
+soak('without an injected bug, the same random seeds violate no invariant', async (t) => {
   const none = { id: 'no-bug', title: '', seen: '', edits: [] };
 
   t.is((await hunt(poolOf(t), none, trials(2, 32))).seed, undefined);
 });
 
-soak('without a bug the seeds of the queue break nothing', async (t) => {
+soak('without an injected bug, the job queue simulation violates no invariant', async (t) => {
   const none = { id: 'no-queue-bug', title: '', seen: '', edits: [], queue: true };
 
   t.like(await hunt(poolOf(t), none, 2), { seed: undefined, seeds: 2 });

@@ -1,4 +1,4 @@
-/** Lets the swarm look for a bug that is surely there. */
+/** Runs random seeds or a pinned scenario against a mutant, to see whether they detect its bug. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Piscina } from 'piscina';
 import type { Scenario } from '../../src/lab/sim/scenario.js';
@@ -8,10 +8,10 @@ import { copyWith, seedsTestOf } from './copy.js';
 import type { Mutant } from './mutant.js';
 
 interface Hunt {
-  /** The first seed that broke something; `undefined` if none did. */
+  /** The first seed that violated an invariant, or `undefined` if none did. */
   readonly seed: number | undefined;
   readonly invariant: string | undefined;
-  /** How many seeds were run, that one included. */
+  /** The number of seeds that were run, including the failing one. */
   readonly seeds: number;
   readonly simulatedHours: number;
 }
@@ -26,20 +26,23 @@ function seedsFileOf(mutant: Mutant, root: URL): string {
   return new URL(seedsTest ? `test/${seedsTest}` : 'lab/sim/simulation.js', root).href;
 }
 
-/** A seed of harmed disks costs a tenth of the others, so ten times as many run. */
+/** The damaged-disk simulation is ten times cheaper per seed, so it runs ten times as many. */
 export function seedsFor(mutant: Mutant, seeds: number): number {
   return mutant.directories ? 10 * seeds : seeds;
 }
 
-/** Throws if an edit uses a name that the source has lost: every seed would seem to find the bug. */
+/**
+ * Returns the violated invariant. Throws if an edit refers to a name that no longer exists in the
+ * source, because every seed would then appear to detect the bug.
+ */
 function invariantOf({ id }: Mutant, violation: RunResult['violation']): string | undefined {
-  // Each simulator has its own fields for what has happened.
+  // Search all fields, because each simulator describes a violation differently.
   const lost = /\w+ is not defined/.exec(Object.values(violation ?? {}).join('\n'));
   if (lost !== null) throw new Error(`${id}: its edits do not fit the source: ${lost[0]}`);
   return violation?.invariant;
 }
 
-/** Runs seeds 1, 2, … until one breaks something. */
+/** Runs seeds 1, 2, … until one violates an invariant. */
 export async function hunt(pool: Piscina, mutant: Mutant, wanted: number): Promise<Hunt> {
   const seedsMax = seedsFor(mutant, wanted);
   await using copy = await copyWith(mutant);
@@ -47,7 +50,7 @@ export async function hunt(pool: Piscina, mutant: Mutant, wanted: number): Promi
   let simulatedMs = 0;
   let seeds = 0;
   for (let firstSeed = 1; firstSeed <= seedsMax; ) {
-    // Most are found at once; for the others a task should be worth its journey.
+    // Most bugs are found by the first seeds. Later batches are larger, to reduce overhead.
     const count = Math.min(seedsMax - firstSeed + 1, firstSeed < 16 ? 4 : 32);
     const task: SeedsTask = { firstSeed, count, ...kindOf(mutant) };
     const reports: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
@@ -75,19 +78,22 @@ export async function runSeed(
   return invariantOf(mutant, report?.violation);
 }
 
-/** A scenario with another seed. That changes its delays, or all of it if the swarm has drawn it. */
+/**
+ * Returns the scenario with another seed. A randomly generated scenario is regenerated, while in a
+ * scripted one only the random delays change.
+ */
 export function reseeded(scenario: Scenario, seed: number): Scenario {
   const isDrawn = isDeepStrictEqual(scenario, drawScenario(scenario.seed));
   return isDrawn ? drawScenario(seed) : { ...scenario, seed };
 }
 
-/** What came of the scenario that is kept for a bug. */
+/** The result of running a mutant's pinned scenario. */
 interface Pinned {
-  /** `undefined` if it broke nothing. */
+  /** The violated invariant, or `undefined` if there is none. */
   readonly invariant: string | undefined;
 }
 
-/** Runs the scenario that is kept for a bug; `undefined` if none is. */
+/** Runs the mutant's pinned scenario. Resolves to `undefined` if it has none. */
 export async function runPinned(
   pool: Piscina,
   mutant: Mutant,

@@ -1,45 +1,48 @@
-/** A bug of the past, as a change of the compiled sources that brings it back. */
+/**
+ * Defines the `Mutant` type: a known bug, described as edits that inject it into the compiled
+ * source.
+ */
 
 import type { Scenario } from '../../src/lab/sim/scenario.js';
 
-/** Replaces a piece of a compiled file, which stands there exactly once. */
+/** A text replacement in a compiled file. `find` must occur there exactly once. */
 export interface Edit {
-  /** Under dist/src. */
+  /** The path relative to dist/src. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
 }
 
 export interface Mutant {
-  /** Kebab-case; names its copy of the sources. */
+  /** A kebab-case name, which is also the directory name of the mutated copy. */
   readonly id: string;
-  /** Counted from 1, in `pitfalls`. Absent: a bug that is in none of them. */
+  /** The bug's category, as a 1-based index into `pitfalls`. Omitted if none applies. */
   readonly pitfall?: number;
   /** What goes wrong. */
   readonly title: string;
-  /** Where it was seen. */
+  /** The projects or releases in which the bug occurred. */
   readonly seen: string;
   readonly edits: readonly Edit[];
-  /** The seeds of `balsa sim --changes` look for it. Default: the ordinary ones. */
+  /** Search with `balsa sim --changes`. By default, plain `balsa sim` is used. */
   readonly changes?: true;
-  /** The seeds of `balsa sim --coordinator` look for it. */
+  /** Search with `balsa sim --coordinator`. */
   readonly coordinator?: true;
-  /** The seeds of a shared store look for it. */
+  /** Search with the shared store simulation. */
   readonly sharing?: true;
-  /** The seeds of `test/lab/sim/ownership/` look for it. */
+  /** Search with the simulation in `test/lab/sim/ownership/`. */
   readonly ownership?: true;
-  /** The seeds of `test/lab/sim/directories/` look for it. */
+  /** Search with the simulation in `test/lab/sim/directories/`. */
   readonly directories?: true;
-  /** The seeds of the job queue look for it (`queue-seeds.ts`). */
+  /** Search with the job queue simulation (`queue-seeds.ts`). */
   readonly queue?: true;
-  /** The seeds of the cache look for it (`cache-seeds.ts`). */
+  /** Search with the cache simulation (`cache-seeds.ts`). */
   readonly cache?: true;
-  /** The seeds of the simulated etcd look for it (`etcd-seeds.ts`). */
+  /** Search with the simulated etcd (`etcd-seeds.ts`). */
   readonly etcd?: true;
-  /** The seeds for bad networks look for it (`network-seeds.ts`). */
+  /** Search with the simulation of bad networks (`network-seeds.ts`). */
   readonly network?: true;
-  /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
+  /** The safeguard that masks this bug, which explains why no seed or scenario may detect it. */
   readonly safeguard?: string;
-  /** Shows the bug where random search takes long to reach it. */
+  /** A pinned (scripted) scenario that triggers the bug, if random seeds rarely do. */
   readonly scenario?: Scenario;
 }

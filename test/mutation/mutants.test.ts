@@ -1,3 +1,8 @@
+/**
+ * Tests that the list of mutants is consistent with the source and the documentation. A mutant is a
+ * known bug that the mutation tests inject into a copy of the compiled source, and a pitfall is a
+ * category of such bugs (see pitfalls.ts).
+ */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { readScore } from '../../src/cli/report/mutation-score.js';
@@ -6,12 +11,12 @@ import { mutants, shardOf } from './mutants.js';
 import { pageFile, pageOf } from './page.js';
 import { pitfalls } from './pitfalls.js';
 
-test('there are at least thirty bugs, each with a unique name', (t) => {
+test('there are at least 30 mutants, and their ids are unique', (t) => {
   t.true(mutants.length >= 30);
   t.is(new Set(mutants.map(({ id }) => id)).size, mutants.length);
 });
 
-test('the shards together contain all the bugs, and an invalid shard is rejected', (t) => {
+test('the shards together contain every mutant exactly once, and shardOf() rejects an invalid shard', (t) => {
   const ids = mutants.map(({ id }) => id);
 
   t.deepEqual(['1/3', '2/3', '3/3'].flatMap((shard) => shardOf(ids, shard)).sort(), ids.toSorted());
@@ -20,7 +25,7 @@ test('the shards together contain all the bugs, and an invalid shard is rejected
   }
 });
 
-test('a pitfall has a mutant, or a reason why there is none', (t) => {
+test('every pitfall has either a mutant or a stated reason for having none', (t) => {
   const shown = new Set(mutants.map(({ pitfall }) => pitfall));
 
   for (const [place, { title, absent }] of pitfalls.entries()) {
@@ -29,7 +34,7 @@ test('a pitfall has a mutant, or a reason why there is none', (t) => {
   t.true(pitfalls.filter(({ absent }) => absent === undefined).length >= 30);
 });
 
-test('every bug can be brought back: its places are in the sources, once', async (t) => {
+test('every mutant can be applied: the text that each edit replaces occurs exactly once in its file', async (t) => {
   const edited = await Promise.allSettled(mutants.map(editedFiles));
 
   t.deepEqual(
@@ -38,7 +43,7 @@ test('every bug can be brought back: its places are in the sources, once', async
   );
 });
 
-test('docs/internals/mutation-tests.md says what docs/internals/mutation-tests.json records', (t) => {
+test('docs/internals/mutation-tests.md is up to date with the results in mutation-tests.json', (t) => {
   // A formatter may align the tables.
   const unaligned = (page: string): string => page.replaceAll(/([ -])\1+/g, '$1');
 

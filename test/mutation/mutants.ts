@@ -1,4 +1,7 @@
-/** Everything that the mutation tests record. */
+/**
+ * Lists all mutants, which are the bugs that the mutation tests inject, and splits them into
+ * shards.
+ */
 
 import { bounds } from './bugs/bounds.js';
 import { cache } from './bugs/cache.js';
@@ -47,7 +50,7 @@ export const mutants: readonly Mutant[] = [
   ...network,
 ];
 
-/** One share of a list. `'2/4'` is the second of four. Throws if the text names none. */
+/** Returns one shard of a list: `'2/4'` is the second of four. Throws if `shard` is invalid. */
 export function shardOf<T>(list: readonly T[], shard: string): T[] {
   const [number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.slice(1).map(Number) ?? [];
   if (number < 1 || number > count) {

@@ -20,7 +20,7 @@ const defaults = {
   latencyMs: { minMs: 0.05, maxMs: 0.1 },
 };
 
-/** Three nodes, of which n1 leads, and one client. */
+/** A simulated cluster with three nodes and one client, in which n1 is the leader. */
 class Trial {
   readonly world: World;
   /** How many entries and snapshot parts were sent to a follower more than once. */
@@ -117,7 +117,7 @@ class Trial {
 
 const noElections = { electionTicksMin: 100_000, electionTicksMax: 200_000 };
 
-/** Seeds take these experiments in turn. */
+/** Seeds are assigned to these experiments round-robin. */
 const experiments = [
   {
     options: noElections,

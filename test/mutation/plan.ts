@@ -1,8 +1,8 @@
-/** What the scenarios of the mutation tests are put together from. */
+/** Provides the building blocks for the pinned (scripted) scenarios of the mutation tests. */
 import type { PlannedFault } from '../../src/lab/faults/fault.js';
 import type { PlannedOperation, Scenario } from '../../src/lab/sim/scenario.js';
 
-/** Leases of 180 ms, elections after 200 ms, and clocks that are right. */
+/** The default setup: 180 ms leader leases, a 200 ms election timeout, and no clock drift. */
 export const base: Omit<Scenario, 'faults' | 'operations'> = {
   seed: 1,
   nodes: 3,
@@ -34,17 +34,17 @@ export const base: Omit<Scenario, 'faults' | 'operations'> = {
   livenessMs: 20_000,
 };
 
-/** Nobody steps down because others are silent, so who is cut off goes on and leads. */
+/** Disables CheckQuorum, so an isolated leader does not step down. */
 export const stubborn: Scenario['options'] = { ...base.options, checkQuorum: false };
 
-/** Logs so small that who was away gets a snapshot, in parts of 4 KiB. */
+/** Keeps logs so short that a lagging follower needs a snapshot, which is sent in 4 KiB parts. */
 export const small: Scenario['options'] = {
   ...stubborn,
   logBytesMax: 2 ** 16,
   checkpointBytes: 512,
 };
 
-/** From `at` until `until` these groups hear nothing of each other. */
+/** Partitions the groups from each other between the times `at` and `until`. */
 export function apart(at: number, until: number, ...groups: string[][]): PlannedFault {
   return {
     at,
@@ -64,17 +64,17 @@ export function campaign(at: number, node: string): PlannedFault {
 interface Writes {
   readonly at: number;
   readonly count: number;
-  /** Default: all at once. */
+  /** The interval between writes. By default, they all start at the same time. */
   readonly everyMs?: number;
-  /** Default: the leader. */
+  /** The node that receives the writes. Defaults to the leader. */
   readonly node?: string;
-  /** Of a value. Default: a few. */
+  /** The size of each value. Defaults to a few bytes. */
   readonly bytes?: number;
-  /** How many keys take turns. Default: 1. */
+  /** The number of keys, which are written round-robin. Defaults to 1. */
   readonly keys?: number;
 }
 
-/** So many writes, each by a process of its own: nobody waits for another. */
+/** Plans `count` writes. Each has a separate client process, so none waits for another. */
 export function writes({
   at,
   count,

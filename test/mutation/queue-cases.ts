@@ -1,4 +1,7 @@
-/** Promises of the job queue that random faults would excuse, or hardly reach. They run without. */
+/**
+ * Provides scripted checks of job queue guarantees. They run without random faults, which would
+ * either excuse a violation or rarely reach these cases.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../src/features/queue/index.js';
@@ -105,7 +108,7 @@ export const cases = {
       worker.on('error', ignore);
       await sleep(400);
       sim.loseReply('a');
-      // The call whose answer is lost lasts until its timeout.
+      // The call whose response is lost does not return until it times out.
       while (!dueTimes.some((ms) => ms >= 2_000)) await sleep(500);
       await worker.close();
     });

@@ -1,4 +1,7 @@
-/** The seeds of the job queue, in the form of the other simulators. It runs in a copy (copy.ts). */
+/**
+ * Provides `runSeeds` for job queue mutants: it runs queue programs in the simulator. This file
+ * runs inside the mutated copy of the source (see copy.ts).
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeedsTask } from '../../src/lab/sim/simulation.js';
@@ -8,17 +11,17 @@ import { runEmbedded } from '../generated/embedded.js';
 import { queueProgram } from '../generated/queue/program.js';
 import { cases } from './queue-cases.js';
 
-/** What a hunt reads of a seed. The invariant is the title of the program that has failed. */
+/** The result of one seed, for `hunt()`. The invariant is the title of the program that failed. */
 interface Report {
   readonly seed: number;
   readonly counts: { simulatedMs: number };
   readonly violation?: { readonly invariant: string; readonly text: string };
 }
 
-/** A program waits for ever for a lost job. This much virtual time passes sooner than `stepsMax`. */
+/** A virtual time limit for a program that waits for a lost job. It expires before `stepsMax`. */
 const stuckMs = 7 * 86_400_000;
 
-/** Each runs one seed, and adds to the simulated time. */
+/** The programs to run for each seed. Each one adds to the simulated time. */
 const runs = [
   ...Object.entries(programs).map(([title, program]) => [title, written(program, faults)]),
   ...Object.entries(cases).map(([title, program]) => [title, written(program, [])]),

@@ -1,21 +1,21 @@
 /**
- * The score of the mutation: after how many seeds the swarm finds each bug.
+ * Implements `npm run mutation`, which measures how many random seeds it takes to detect each bug.
  *
  *     npm run mutation -- [--seeds 60] [--threads 2] [--only ID,…]
  *
  * Writes docs/internals/mutation-tests.json and docs/internals/mutation-tests.md, unless `--only` asks for some mutants. Exits with 1
- * if a bug was found by neither the swarm nor a pinned scenario, and has no safeguard that would
+ * if a bug was found by neither a random seed nor a pinned scenario, and has no safeguard that would
  * explain it.
  *
  *     npm run mutation -- --renew [--seeds 300] --only ID,…
  *
- * Measures these mutants, and puts them into the record beside the others.
+ * Measures these mutants, and merges their results into the recorded ones.
  *
  *     npm run mutation -- --check [--seeds 300] [--threads 2] [--only ID,…] [--shard 1/4]
  *
- * Runs the seed and the scenario that docs/internals/mutation-tests.json records for each bug, and searches on if
+ * Runs the seed and the scenario that docs/internals/mutation-tests.json records for each bug, and tries other seeds if
  * they miss it. Writes nothing. Exits with 1 if no seed finds a bug. `--shard 1/4` takes the first
- * of four equal shares of the bugs.
+ * of four equal shards of the bugs.
  *
  *     npm run mutation -- --page
  *
@@ -108,7 +108,7 @@ async function write(score: MutationScore): Promise<void> {
   await writePage(score);
 }
 
-/** As `biome check` wants it. */
+/** Writes the Markdown page, formatted with Biome. */
 async function writePage(score: MutationScore): Promise<void> {
   const biome = createRequire(import.meta.url).resolve('@biomejs/biome/bin/biome');
   const command = [biome, 'format', '--stdin-file-path=docs/internals/mutation-tests.md'];
@@ -164,7 +164,7 @@ async function check(): Promise<boolean> {
   return failed.length === 0;
 }
 
-/** Works on as many of the chosen mutants at a time as there are threads. Keeps their order. */
+/** Runs `work` for the selected mutants, one per thread, and returns the results in order. */
 async function forEachMutant<Result>(
   work: (pool: Piscina, mutant: Mutant) => Promise<Result>,
 ): Promise<Result[]> {
@@ -176,7 +176,7 @@ async function forEachMutant<Result>(
       const pool = new Piscina({
         minThreads: 1,
         maxThreads: 1,
-        // A bug may fill the memory; then its thread dies, and not this process.
+        // If a bug exhausts the memory, only its thread is terminated.
         resourceLimits: { maxOldGenerationSizeMb: 1024 },
       });
       results[at] = await work(pool, mutant).finally(() => pool.destroy());

@@ -1,13 +1,13 @@
 /**
- * Whether a bug is still found. Any change of timing moves the seeds, so a recorded seed is only
- * the first one to try.
+ * Checks whether the simulator still detects a mutant's bug. Any change in timing alters which
+ * seeds trigger it, so the recorded seed is only the first one to try.
  */
 import type { Piscina } from 'piscina';
 import { isCaught, type ScoredBug } from '../../src/cli/report/mutation-score.js';
 import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
 import type { Mutant } from './mutant.js';
 
-/** A bug that one seed in fifty shows is missed by one such search in four hundred. */
+/** With this many seeds, a bug that 1 in 50 seeds detects is missed by 1 in 400 searches. */
 export const searchSeedsMax = 300;
 
 interface Finding {
@@ -40,7 +40,7 @@ export async function findBySeed(
   return seed === undefined || invariant === undefined ? undefined : { seed, invariant };
 }
 
-/** Tries the scenario of a bug with its own seed, and then with the next ones. */
+/** Runs the mutant's pinned scenario with its own seed, and then with the following seeds. */
 export async function findByScenario(
   pool: Piscina,
   mutant: Mutant,
@@ -55,7 +55,7 @@ export async function findByScenario(
   return undefined;
 }
 
-/** Runs the recorded seed and scenario of a bug, and searches on if they miss it. */
+/** Runs a mutant's recorded seed and scenario, and tries other seeds if they miss the bug. */
 export async function checkBug(
   pool: Piscina,
   mutant: Mutant,
@@ -90,7 +90,7 @@ export async function checkBug(
   return verdictOf(`seed ${found.seed} breaks '${found.invariant}'`, control);
 }
 
-/** A run that also breaks the code without the bug has found another bug, and a real one. */
+/** A run that also fails without the injected bug has found a different, real bug. */
 function verdictOf(finding: string, control: string | undefined): Verdict {
   if (control === undefined) return { kind: 'moved', text: finding };
   return { kind: 'failed', text: `${finding}, and '${control}' without the bug` };

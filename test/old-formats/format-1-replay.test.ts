@@ -1,4 +1,7 @@
-/** Which commands of data format 1 had an effect. No fixture can force these cases. */
+/**
+ * Tests that replaying a log in data format 1 applies exactly the commands that format 1's session
+ * deduplication applied. The stored fixtures cannot cover these cases.
+ */
 import test from 'ava';
 import { type Format1Batch, format1Op } from '../../src/old-formats/format-1-batch.js';
 import { Format1Replay } from '../../src/old-formats/format-1-replay.js';
@@ -14,25 +17,41 @@ function batchOf(serials: readonly number[], op: number, ...keys: string[]): For
 }
 
 const register = batchOf([], format1Op.register, '');
-/** The serials are client, first and lowest. */
+/** Builds a batch of sets. `serials` is `[clientId, firstSerial, lowestSerial]`. */
 const sets = (serials: readonly number[], ...keys: string[]): Format1Batch =>
   batchOf(serials, format1Op.set, ...keys);
 
 const cases: readonly (readonly [string, readonly Format1Batch[], string])[] = [
-  ['a repeated command', [register, sets([1, 1], 'a', 'b'), sets([1, 2], 'b', 'c')], 'abc'],
-  ['a command that came late', [register, sets([1, 2], 'b'), sets([1, 1], 'a')], 'ba'],
-  ['a command that was given up', [register, sets([1, 2, 2], 'b'), sets([1, 1], 'a')], 'b'],
-  ['a command below the window', [register, sets([1, 9], 'b'), sets([1, 1], 'a')], 'b'],
-  ['an unknown session', [sets([1, 1], 'a')], ''],
   [
-    'the least recently used session',
+    'a duplicate command is applied only once',
+    [register, sets([1, 1], 'a', 'b'), sets([1, 2], 'b', 'c')],
+    'abc',
+  ],
+  [
+    'a command that arrives out of order is applied',
+    [register, sets([1, 2], 'b'), sets([1, 1], 'a')],
+    'ba',
+  ],
+  [
+    'a command that its client abandoned is skipped',
+    [register, sets([1, 2, 2], 'b'), sets([1, 1], 'a')],
+    'b',
+  ],
+  [
+    'a command older than the serial number window is skipped',
+    [register, sets([1, 9], 'b'), sets([1, 1], 'a')],
+    'b',
+  ],
+  ['a command from an unknown session is skipped', [sets([1, 1], 'a')], ''],
+  [
+    'the least recently used session is evicted',
     [register, register, sets([1, 1], 'a'), register, sets([2, 1], 'x'), sets([1, 2], 'b')],
     'ab',
   ],
 ];
 
 for (const [what, batches, expected] of cases) {
-  test(`${what} has the effect that it had in format 1`, (t) => {
+  test(`${what} during replay, as in data format 1`, (t) => {
     const options = {
       isStore: true,
       sessionsMax: 2,

@@ -1,4 +1,7 @@
-/** A state of data format 1 that is longer than a piece, cut into parts at any byte. */
+/**
+ * Tests converting a snapshot in an old data format to the current one, when the snapshot is large
+ * and is read in parts that split it at arbitrary bytes.
+ */
 import test from 'ava';
 import { convertedSnapshot } from '../../src/old-formats/format-2-snapshot.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
@@ -12,7 +15,7 @@ function padded(text: string): Buffer {
   return Buffer.concat([Buffer.from(text)], 4 * Math.ceil(text.length / 4));
 }
 
-/** A store without sessions and without an import. A value begins with the tag of ASCII. */
+/** Builds an old snapshot with no sessions and no import. Each value starts with the ASCII tag. */
 function imageOf(records: ReadonlyMap<string, string>): Buffer {
   const words = (...numbers: number[]): Uint8Array =>
     new Uint8Array(Uint32Array.from(numbers).buffer);
@@ -38,7 +41,7 @@ function restored(snapshot: Buffer): StateMachine {
   return machine;
 }
 
-test('a large state is converted whole, with its keys in the order of a snapshot', (t) => {
+test('a large snapshot is converted completely, with its keys in the same order as in a new snapshot', (t) => {
   const snapshot = imageOf(entries);
   const converted = Buffer.concat([...convertedSnapshot({ parts: () => [snapshot] }).parts()]);
 
@@ -51,6 +54,6 @@ test('a large state is converted whole, with its keys in the order of a snapshot
   t.true(converted.subarray(tail).equals(bytesOf(machine.snapshot()).subarray(tail)));
 });
 
-test('a truncated state is rejected as corrupt', (t) => {
+test('a truncated snapshot is rejected with RAFT_STORAGE_CORRUPT', (t) => {
   t.throws(() => restored(imageOf(entries).subarray(0, -1)), { code: 'RAFT_STORAGE_CORRUPT' });
 });

@@ -1,3 +1,7 @@
+/**
+ * Tests `isOneBatch()`, which checks that bytes from a client are exactly one well-formed batch of
+ * commands. It must agree with the batch reader that nodes use to apply log entries.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -20,7 +24,7 @@ function batchOf(list: readonly Command[], clientId = 7): Buffer {
   return Buffer.from(bytes.subarray(0, end));
 }
 
-/** What the reader says, which every replica applies by. */
+/** Whether the batch reader, which nodes use to apply entries, parses `bytes` as one batch. */
 function isReadable(bytes: Buffer): boolean {
   try {
     checkPayload({ bytes, start: 0, end: bytes.length });
@@ -32,7 +36,7 @@ function isReadable(bytes: Buffer): boolean {
 
 const accepts = (bytes: Buffer): boolean => isOneBatch(viewOf(bytes), 0, bytes.length);
 
-test('whatever a client writes is one batch, wherever it stands', (t) => {
+test('a batch written by a client is accepted at a nonzero offset too, but only with its exact length', (t) => {
   const bytes = batchOf(commands);
   const memory = Buffer.concat([Buffer.alloc(16, 0xff), bytes, Buffer.alloc(16, 0xff)]);
 
@@ -43,7 +47,7 @@ test('whatever a client writes is one batch, wherever it stands', (t) => {
   t.true(accepts(batchOf([])));
 });
 
-test('damage is accepted only where the reader of every replica gets through it @slow', (t) => {
+test('a randomly corrupted batch is accepted if and only if the batch reader can parse it @slow', (t) => {
   const good = batchOf(commands);
   const words = fc.oneof(fc.nat({ max: 64 }), fc.integer({ min: 0, max: 0xffff_ffff }));
   const damage = fc.array(fc.tuple(fc.nat({ max: good.length / 4 - 1 }), words), { maxLength: 3 });
@@ -59,7 +63,7 @@ test('damage is accepted only where the reader of every replica gets through it 
   t.true(refused > 500);
 });
 
-test('invalid numbers in the header are rejected (pitfall 44)', (t) => {
+test('a client id or serial number that is not a nonnegative safe integer is rejected (pitfall 44)', (t) => {
   const bad = [Number.NaN, -1, 0.5, 2 ** 53, Number.POSITIVE_INFINITY];
   for (const field of ['clientId', 'firstSerial', 'lowestSerial'] as const) {
     for (const number of bad) {
@@ -71,7 +75,7 @@ test('invalid numbers in the header are rejected (pitfall 44)', (t) => {
   }
 });
 
-test('a length of almost 2^32 does not come out as a step back', (t) => {
+test('a command with a length near 2^31 or 2^32, or with a truncated header, is rejected', (t) => {
   const bytes = batchOf([set('k', 'v'), set('l', 'w')]);
   for (const length of [0x7fff_fff0, 0x8000_0000, 0xffff_fff8, 0xffff_ffff]) {
     bytes.writeUInt32LE(length, batchHeaderBytes + 4);

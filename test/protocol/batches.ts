@@ -1,4 +1,7 @@
-/** Payloads for tests, written as a client writes them, and the answers to them. */
+/**
+ * Provides helpers that encode batches of commands as a client does, apply them to a state machine,
+ * and decode the responses.
+ */
 
 import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/batches/responses.js';
@@ -28,7 +31,7 @@ type SpanKind = 'deleteSpan' | 'checkSpan' | 'page';
 export interface SpanCommand {
   readonly kind: SpanKind;
   readonly key: string;
-  /** The span ends before this key. `undefined`: it has no end. */
+  /** The exclusive end of the key range, or `undefined` if it is unbounded. */
   readonly end: string | undefined;
   readonly args: readonly number[];
   readonly flags?: number;
@@ -36,16 +39,16 @@ export interface SpanCommand {
 
 export interface Batch extends Partial<BatchStamp> {
   readonly commands: readonly Command[];
-  /** The time of the leader. Default 0. */
+  /** The leader's timestamp. Defaults to 0. */
   readonly timeMs?: number;
 }
 
 export interface Answer {
   readonly outcome: string;
   readonly index: number;
-  /** Of the store after the command. */
+  /** The store's revision after the command. */
   readonly revision: number;
-  /** What else the answer says: a value, numbers, or entries. Absent if it says nothing. */
+  /** The response's payload, if it has one: a value, numbers or entries. */
   readonly result?: unknown;
 }
 
@@ -54,11 +57,11 @@ export const set = (key: string, value: Value, args?: readonly number[]): Comman
 };
 export const del = (key: string): Command => ({ kind: 'delete', key });
 export const get = (key: string): Command => ({ kind: 'get', key });
-/** The value of the command is the bytes of `to`. */
+/** Builds a move command, whose value is the bytes of `to`. */
 export const move = (key: string, to: string | Buffer, limit: number, longest = 1_024): Command => {
   return { kind: 'move', key, value: to, args: [limit, longest] };
 };
-/** The first command of a leader whose monotonic clock and calendar show these times. */
+/** Builds a new leader's first command, with its monotonic and wall-clock times. */
 export const clock = (run: string, clockMs = 0, wallClockMs: number = clockMs): Command => {
   return { kind: 'clock', key: run, args: [clockMs, wallClockMs - clockMs] };
 };
@@ -79,7 +82,7 @@ export function addCommand(writer: BatchWriter, command: Command): boolean {
   return writer.add(code, command.key, command.value, command.args);
 }
 
-/** One entry made of these batches, at an offset of 8 bytes in shared memory of its own. */
+/** Encodes the batches as one log entry, at offset 8 in a new shared buffer. */
 export function payloadOf(batches: readonly Batch[], limits: BatchLimits = {}): ByteRange {
   const writer = new BatchWriter(limits);
   for (let byteLength = 1024; ; byteLength *= 4) {
@@ -89,7 +92,7 @@ export function payloadOf(batches: readonly Batch[], limits: BatchLimits = {}): 
   }
 }
 
-/** The offset after the batches, or undefined if they need more memory. */
+/** Returns the offset after the batches, or `undefined` if they do not fit. */
 function writeBatches(
   writer: BatchWriter,
   bytes: Buffer,
@@ -112,12 +115,12 @@ export function stampOf(stamp: Partial<BatchStamp> = {}): BatchStamp {
   return { clientId, firstSerial, lowestSerial };
 }
 
-/** Applies one entry, of term 1, and returns the answers to all its commands. */
+/** Applies one entry with term 1, and returns the responses to all its commands. */
 export function apply(machine: StateMachine, index: number, ...batches: Batch[]): Answer[] {
   return applyEach(machine, { index, term: 1 }, ...batches).flat();
 }
 
-/** The same at any place, with the answers to each batch in a list of their own. */
+/** Like `apply`, but for any log position, and returns a separate list of responses per batch. */
 export function applyEach(
   machine: StateMachine,
   at: EntryPosition,
@@ -132,7 +135,7 @@ export function applyEach(
   return answers;
 }
 
-/** Asks a machine that has applied the entry at `index`. */
+/** Runs read commands on a state machine that has applied the entry at `index`. */
 export function ask(machine: StateMachine, index: number, ...commands: Command[]): Answer[] {
   const answer = machine.query(payloadOf([{ commands }]), index);
   return answer === undefined ? [] : readAnswer(answer, commands);
@@ -150,7 +153,7 @@ function readAnswer(answer: ByteRange, commands: readonly Command[]): Answer[] {
     const outcome = outcomeName(reader.outcome);
     if (outcome === 'ok' && !isRead) revision += 1;
     const known = { outcome, index, revision };
-    // A claim gets the answers to another batch.
+    // The response to a claim contains the responses to another batch.
     const { kind } = commands[count === commands.length ? answers.length : 0] ?? {};
     const own = Buffer.from(bytes.subarray(valueStart, valueEnd));
     answers.push(hasValue ? { ...known, result: resultOf(kind, outcome, own) } : known);

@@ -1,3 +1,7 @@
+/**
+ * Tests the binary encoding of commands with `BatchWriter` and `BatchReader`. A log entry's payload
+ * is a sequence of batches, and each batch contains commands from one client.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -25,7 +29,7 @@ import {
   stampOf,
 } from './batches.js';
 
-/** Records as literals are: with a prototype. */
+/** Generates records that have a prototype, like object literals. */
 const record = <T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record<T>(fields, { noNullPrototype: true });
 const key = fc.oneof(
@@ -124,7 +128,7 @@ function readPayload(payload: ByteRange, reader: BatchReader): Batch[] {
   return batches;
 }
 
-test('batches are read as they were written, whatever is in them @slow', (t) => {
+test('arbitrary batches are decoded to the same commands that were encoded @slow', (t) => {
   const reader = new BatchReader();
   const property = fc.property(fc.array(batch, { maxLength: 4 }), (batches) => {
     const payload = payloadOf(batches);
@@ -137,7 +141,7 @@ test('batches are read as they were written, whatever is in them @slow', (t) => 
   t.notThrows(() => fc.assert(property, { numRuns: 600 }));
 });
 
-test('equal commands make equal bytes, whatever stood in the memory before', (t) => {
+test("the same commands are encoded to the same bytes, regardless of the buffer's previous contents", (t) => {
   const commands = [
     set('k', 'v'),
     { kind: 'cas', key: 'key', expected: undefined, value: new Uint8Array([1, 2]) } as const,
@@ -154,7 +158,7 @@ test('equal commands make equal bytes, whatever stood in the memory before', (t)
   for (let count = 0; count <= 3; count++) t.deepEqual(write(count, 0xff), write(count, 0));
 });
 
-test('a command that does not fit gives false and leaves the batch as it was', (t) => {
+test('adding a command that does not fit returns false and leaves the batch unchanged', (t) => {
   const commands: Command[] = [
     set('key', 'a value'),
     set('schlüssel', { some: 'thing' }),
@@ -186,7 +190,7 @@ test('a command that does not fit gives false and leaves the batch as it was', (
   }
 });
 
-test('a rejected command throws and leaves the batch unchanged', (t) => {
+test('adding a command with an invalid or oversized key or value throws and leaves the batch unchanged', (t) => {
   const writer = new BatchWriter({ keyBytesMax: 8, valueBytesMax: 10 });
   const bytes = Buffer.alloc(256);
   writer.reset(bytes);
@@ -239,7 +243,7 @@ test('a rejected command throws and leaves the batch unchanged', (t) => {
   ]);
 });
 
-test('a value above the limit is too large even where it would not fit anyway', (t) => {
+test('a value above valueBytesMax throws RAFT_VALUE_TOO_LARGE, even if it would not fit in the buffer', (t) => {
   const writer = new BatchWriter({ valueBytesMax: 100 });
   writer.reset(Buffer.alloc(80));
 
@@ -250,7 +254,7 @@ test('a value above the limit is too large even where it would not fit anyway', 
   t.false(writer.set('k', 'x'.repeat(99)));
 });
 
-test('a key of the default limit of 1,024 bytes is taken, one byte more is not', (t) => {
+test('by default, a key of 1,024 bytes is accepted and a longer one throws RAFT_KEY_TOO_LONG', (t) => {
   const writer = new BatchWriter();
   writer.reset(Buffer.alloc(4096));
 
@@ -265,7 +269,7 @@ test('a key of the default limit of 1,024 bytes is taken, one byte more is not',
   );
 });
 
-test('keys of every length and alphabet are read back, up to the last byte of the memory', (t) => {
+test('ASCII and multi-byte keys of 0 to 40 characters round-trip in a buffer with no spare bytes', (t) => {
   const reader = new BatchReader();
   for (const char of ['a', '\u007f', 'é', '€', '😀']) {
     for (let length = 0; length <= 40; length++) {
@@ -282,7 +286,7 @@ test('keys of every length and alphabet are read back, up to the last byte of th
   }
 });
 
-test('a batch is stamped again without being written again', (t) => {
+test('stampBatch() changes the client id and serial numbers of an encoded batch in place', (t) => {
   const payload = payloadOf([{ clientId: 1, firstSerial: 1, commands: [get('k')] }]);
   const stamp = { clientId: 2, firstSerial: 9, lowestSerial: 8 };
 
@@ -291,7 +295,7 @@ test('a batch is stamped again without being written again', (t) => {
   t.deepEqual(readPayload(payload, new BatchReader()), [{ ...stamp, commands: [get('k')] }]);
 });
 
-test('the rest of a batch is stepped over by nextBatch', (t) => {
+test('nextBatch() skips the unread commands of the current batch', (t) => {
   const payload = payloadOf([
     { clientId: 1, firstSerial: 1, commands: [get('a'), get('b'), get('c')] },
     { clientId: 2, firstSerial: 1, commands: [get('d')] },
@@ -314,7 +318,7 @@ test('the rest of a batch is stepped over by nextBatch', (t) => {
   t.false(reader.nextCommand());
 });
 
-test('the limits of a writer are checked (1 to what the layout holds)', (t) => {
+test('BatchWriter rejects size limits that are out of range, and a buffer too small for a batch header', (t) => {
   for (const keyBytesMax of [0, -1, 1.5, 65_536, Number.NaN]) {
     t.is(
       codeOf(() => new BatchWriter({ keyBytesMax })),
@@ -333,7 +337,7 @@ test('the limits of a writer are checked (1 to what the layout holds)', (t) => {
   );
 });
 
-test('lengths that lead out of the payload or the batch are an error, wherever they stand', (t) => {
+test('a length field that points past its batch or payload, or a truncated payload, is an error', (t) => {
   const payload = payloadOf([
     { clientId: 1, firstSerial: 1, commands: [set('a', 'x'), get('b')] },
     { commands: [{ kind: 'cas', key: 'c', expected: 'e', value: 'v' }] },
@@ -369,7 +373,7 @@ test('lengths that lead out of the payload or the batch are an error, wherever t
   }
 });
 
-test('a batch is an error as soon as its header is read, before any command is', (t) => {
+test('nextBatch() rejects an invalid batch length before any command is read', (t) => {
   const headed = (byteLength: number, end: number): string | undefined => {
     const bytes = Buffer.alloc(128);
     bytes.writeUInt32LE(byteLength, batchField.byteLength);
@@ -389,7 +393,7 @@ test('a batch is an error as soon as its header is read, before any command is',
   t.is(headed(40, 129), code);
 });
 
-test('arguments that begin after the end of the memory are an error, too', (t) => {
+test('a command whose arguments start beyond the end of the buffer is an error', (t) => {
   const bytes = Buffer.alloc(48);
   bytes.writeUInt32LE(48, batchField.byteLength);
   bytes.writeUInt32LE(1, batchField.count);
@@ -401,7 +405,7 @@ test('arguments that begin after the end of the memory are an error, too', (t) =
   );
 });
 
-test('serial numbers that are none are an error, NaN above all (pitfall 44)', (t) => {
+test('an invalid client id or serial number, such as NaN, is an error (pitfall 44)', (t) => {
   const bad = [Number.NaN, -1, 0.5, 2 ** 53, Number.POSITIVE_INFINITY];
   const check = (stamp: object): string | undefined =>
     codeOf(() => checkPayload(payloadOf([{ ...stamp, commands: [get('k')] }])));
@@ -416,7 +420,7 @@ test('serial numbers that are none are an error, NaN above all (pitfall 44)', (t
   t.is(check({ clientId: 2 ** 40, firstSerial: 2 ** 52, lowestSerial: 0 }), undefined);
 });
 
-test('random damage is an error or other commands, never a read beyond the payload', (t) => {
+test('a randomly corrupted payload either throws or decodes, but is never read past its end', (t) => {
   const good = payloadOf([{ clientId: 1, firstSerial: 1, commands: [set('abc', 'x'), get('b')] }]);
   const property = fc.property(fc.nat({ max: good.end - 1 }), fc.nat({ max: 255 }), (at, byte) => {
     const bytes = Buffer.from(good.bytes.subarray(0, good.end));

@@ -1,3 +1,4 @@
+/** Tests how a conditional write compares the stored value with the expected value or its hash. */
 import test from 'ava';
 import { hashOf, isExpected } from '../../src/protocol/expected-value.js';
 import { valueToBytes } from '../../src/protocol/value.js';
@@ -6,7 +7,7 @@ const earlier = Buffer.from('06ff0f3b22016149023a02', 'hex');
 const present = valueToBytes(new Map([['a', 1]]));
 const other = valueToBytes(new Map([['a', 2]]));
 
-test('only the codec balsa matches the bytes of an earlier release, by hash or not', (t) => {
+test("a value in an earlier release's encoding matches only with the balsa codec, by bytes or by hash", (t) => {
   for (const isHash of [false, true]) {
     for (const isOfBalsa of [false, true]) {
       const expected = { bytes: isHash ? hashOf(present) : present, isHash, isOfBalsa };
@@ -18,6 +19,6 @@ test('only the codec balsa matches the bytes of an earlier release, by hash or n
   }
 });
 
-test('the hash is SHA-256, because logs hold it', (t) => {
+test('hashOf() is SHA-256, which must not change because logs contain these hashes', (t) => {
   t.regex(hashOf(Buffer.from('abc')).toString('hex'), /^ba7816bf8f01cfea/);
 });

@@ -1,4 +1,4 @@
-/** The quick ways to encode and decode, against the general ones. */
+/** Tests that the optimized encoders and decoders give the same results as the general ones. */
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import fc from 'fast-check';
@@ -24,7 +24,7 @@ const text = fc
   .tuple(fc.nat(40), fc.constantFrom('', 'é', 'ā', '€', '😀', '\ud800', '\udc80'), fc.nat(3))
   .map(([before, odd, after]) => 'a'.repeat(before) + odd + 'z'.repeat(after));
 
-test('a count is what the value decodes to, and nothing else is a count', (t) => {
+test('countAt() decodes nonnegative integers, and never disagrees with the general decoder', (t) => {
   const edges = [0, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1];
   const countOf = (bytes: Uint8Array) => countAt(Buffer.of(9, ...bytes, 1), 1, 1 + bytes.length);
 
@@ -46,7 +46,7 @@ test('a count is what the value decodes to, and nothing else is a count', (t) =>
   }
 });
 
-test('encodeValue writes a number or null as the general encoder does, and stays within its space', (t) => {
+test('encodeValue() encodes numbers and null like the general encoder, and never writes past its limit', (t) => {
   const edges = [0, -0, -1, 0.5, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1, 2 ** 32];
   const examples = [null, ...edges].flatMap((number) =>
     [1, 2, 3, 5, 6, 10].map((capacity) => [number, capacity]),
@@ -69,7 +69,7 @@ test('encodeValue writes a number or null as the general encoder does, and stays
   );
 });
 
-test('a text has the same bytes on every way, as a value and as a key', (t) => {
+test('the fast and general paths encode a string identically, both as a value and as a key', (t) => {
   const limits = { keyBytesMax: 20 };
   fc.assert(
     fc.property(text, (one) => {
@@ -87,7 +87,7 @@ test('a text has the same bytes on every way, as a value and as a key', (t) => {
   t.throws(() => checkedKeyText('€'.repeat(7), limits), { code: 'RAFT_KEY_TOO_LONG' });
 });
 
-test('a print is the beginning of the SHA-256 hash of its parts, however long they are', (t) => {
+test('argumentsHashOf() returns the first 16 bytes of the SHA-256 hash, for arguments of various lengths', (t) => {
   for (const length of [0, 100, 3_900, 3_968, 3_969, 4_096, 70_000]) {
     const part = Buffer.alloc(length, 0xe9);
     const whole = createHash('sha256').update(`-1.5,${length}:`).update(part).update('undefined,');
@@ -99,7 +99,7 @@ test('a print is the beginning of the SHA-256 hash of its parts, however long th
   }
 });
 
-test('the records of successes are those of the general encoding, and share no memory', (t) => {
+test('storedSuccess() encodes idempotency records like storedRecord(), without sharing memory between them', (t) => {
   const records = [undefined, argumentsHashOf([0])].flatMap((fingerprint) =>
     [1, 2].flatMap((serial) =>
       [

@@ -1,4 +1,8 @@
-/** Which objects the codecs reject because they would change in storage, and which they keep. */
+/**
+ * Tests which objects the codecs store, and which they reject because storing them would silently
+ * lose data. Hidden state is data that a codec cannot see, such as private fields, WeakMap entries
+ * and closures.
+ */
 import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import { runInNewContext, runInThisContext } from 'node:vm';
@@ -11,7 +15,7 @@ import { copied } from './values.js';
 const code = 'RAFT_VALUE_NOT_CLONEABLE';
 const money = 'class Money { unit = 1; #cents = 5; get cents() { return this.#cents; } }';
 
-/** These are text, so that no compiler rewrites them. Each evaluates to an instance. */
+/** Source code that evaluates to an instance. It is kept in strings so that it is not compiled. */
 const hidden = {
   'only private fields': 'new (class { #cents = 5 })()',
   'private and public fields': `new (${money})()`,
@@ -86,7 +90,7 @@ function instancesOf(source: string): unknown[] {
   return [runInThisContext(`(() => eval(${JSON.stringify(source)}))()`), runInNewContext(source)];
 }
 
-test('an object with hidden state is rejected', (t) => {
+test('the balsa codec rejects an object with hidden state with RAFT_VALUE_NOT_CLONEABLE', (t) => {
   for (const [name, source] of Object.entries(hidden)) {
     for (const value of instancesOf(source)) {
       t.throws(() => codecs.balsa.encode(value), { code, message: /keeps state in/ }, name);
@@ -94,7 +98,7 @@ test('an object with hidden state is rejected', (t) => {
   }
 });
 
-test('an object with a toJSON is rejected', (t) => {
+test('the balsa codec rejects an object with a toJSON() method with RAFT_VALUE_NOT_CLONEABLE', (t) => {
   for (const [name, source] of Object.entries(withToJson)) {
     for (const value of instancesOf(source)) {
       t.throws(() => codecs.balsa.encode(value), { code, message: /has a toJSON/ }, name);
@@ -141,7 +145,7 @@ test('a RaftError is stored with its code and details', (t) => {
   });
 });
 
-test('a rejection names the path, in every kind of container', (t) => {
+test('the error for a rejected nested object gives its path, in every kind of container', (t) => {
   const [part] = instancesOf(hidden['only private fields']);
   const containers = {
     'value.a[1]': { a: [0, part] },

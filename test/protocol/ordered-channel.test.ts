@@ -1,8 +1,12 @@
+/**
+ * Tests `OrderedChannel`, which delivers messages reliably and in order over a transport that can
+ * lose, duplicate or reorder frames.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
 
-/** One end of a channel, with the frames that it has sent and the messages that it has got. */
+/** Creates one end of a channel, and records the frames it sends and the messages it receives. */
 function end() {
   const frames: Buffer[] = [];
   const messages: string[] = [];
@@ -26,7 +30,7 @@ function end() {
   };
 }
 
-test('a busy channel goes on if a frame is lost, and the request for its repeat too', (t) => {
+test('a busy channel recovers when both a frame and the request to retransmit it are lost', (t) => {
   const [node, client] = [end(), end()];
   const texts = Array.from({ length: 40 }, (_, at) => `${at}`);
 
@@ -41,7 +45,7 @@ test('a busy channel goes on if a frame is lost, and the request for its repeat 
   t.deepEqual(client.messages, texts);
 });
 
-test('messages arrive once and in order, whatever happens to their frames', (t) => {
+test('messages arrive exactly once and in order when frames are lost, duplicated or reordered', (t) => {
   const effects = fc.array(fc.constantFrom('lose', 'copy', 'reverse', 'pass'), { size: 'medium' });
   const property = fc.property(fc.array(fc.string({ minLength: 1 })), effects, (texts, all) => {
     const [node, client] = [end(), end()];

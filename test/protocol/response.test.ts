@@ -1,3 +1,4 @@
+/** Tests the binary encoding of the response to a batch, which has one outcome per command. */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -44,7 +45,7 @@ const given: fc.Arbitrary<Given[]> = fc.array(
   { maxLength: 20 },
 );
 
-test('outcomes are read as they were written, whatever the memory held before', (t) => {
+test('arbitrary outcomes are decoded as they were encoded, even when the writer is reused', (t) => {
   const writer = new ResponseWriter();
   const place = fc.maxSafeNat();
   const property = fc.property(given, place, place, (outcomes, index, revision) => {
@@ -73,7 +74,7 @@ test('the response to a thousand successful sets takes 24 bytes', (t) => {
   t.is(read(answer).length, 1000);
 });
 
-test('the numbers in a response are read by position', (t) => {
+test('number() reads the numbers in an outcome by their position', (t) => {
   const writer = new ResponseWriter();
   writer.begin();
   writer.push(outcome.registered, numbersAsBytes(7, 2 ** 40));
@@ -85,7 +86,7 @@ test('the numbers in a response are read by position', (t) => {
   t.deepEqual([reader.number(), reader.number(1)], [7, 2 ** 40]);
 });
 
-test('a response of exactly the maximum length does not lift the limit', (t) => {
+test('a response of exactly the maximum length is allowed, but adding to it throws RAFT_VALUE_TOO_LARGE', (t) => {
   const writer = new ResponseWriter(2 ** 13);
   writer.begin();
   writer.push(outcome.ok, Buffer.alloc(2 ** 13 - 32));
@@ -94,7 +95,7 @@ test('a response of exactly the maximum length does not lift the limit', (t) => 
   t.throws(() => writer.push(outcome.done), { code: 'RAFT_VALUE_TOO_LARGE' });
 });
 
-test('a response that exceeds its maximum length is rejected', (t) => {
+test('a response above the maximum length throws RAFT_VALUE_TOO_LARGE, and the writer remains usable', (t) => {
   const writer = new ResponseWriter(2 ** 13);
 
   t.throws(() => write(writer, [{ code: outcome.ok, value: 'x'.repeat(2 ** 14) }]), {
@@ -105,7 +106,7 @@ test('a response that exceeds its maximum length is rejected', (t) => {
   t.deepEqual(read(write(writer, short)), short);
 });
 
-test('bytes that are not a valid response are rejected, wherever they are truncated', (t) => {
+test('reading a truncated response throws RAFT_BROKEN_INVARIANT, and a corrupted one throws no other error', (t) => {
   const answer = write(new ResponseWriter(), [{ code: outcome.done, value: 'abc' }]);
   const bytes = Buffer.from(answer.bytes.subarray(answer.start, answer.end));
 
@@ -121,7 +122,7 @@ test('bytes that are not a valid response are rejected, wherever they are trunca
   }
 });
 
-test('every outcome has a name', (t) => {
+test('outcomeName() returns a readable name for known and unknown outcome codes', (t) => {
   t.is(outcomeName(outcome.answeredLongAgo), 'answered-long-ago');
   t.is(outcomeName(99 as Outcome), 'outcome-99');
 });

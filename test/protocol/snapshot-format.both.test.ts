@@ -1,4 +1,7 @@
-/** Snapshots that are taken a piece at a time, while entries are applied in between. */
+/**
+ * Tests incremental snapshots of the state machine, which are produced one piece at a time while
+ * further entries are applied.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -18,10 +21,10 @@ function storeWith(machine: Machine, options: object = limits): StateMachine {
   return new StateMachine(options, { machines });
 }
 
-/** Rows in a persistent list: what a snapshot reads is never changed. */
+/** A state machine with an immutable list of rows, so a snapshot's data is never modified. */
 class Rows implements Machine {
   rows: readonly string[] = [];
-  /** Snapshots that were begun and not ended. */
+  /** The number of snapshots in progress. */
   open = 0;
 
   apply(command: Value): Value {
@@ -68,7 +71,7 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-/** Batches of few clients, numbered as clients do. */
+/** Builds batches for a few clients, with the serial numbers that real clients would use. */
 class Writer {
   readonly #serials = new Map<number, number>();
 
@@ -117,13 +120,13 @@ function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
   assert.deepEqual(Buffer.from(snapshotOf(copy)), expected);
 }
 
-test('a snapshot is the state at its beginning, whatever is applied between its pieces @slow', (t) => {
+test('a snapshot captures the state at its start, even if entries are applied between its pieces @slow', (t) => {
   const property = fc.property(steps, steps, isSnapshotOfItsMoment);
 
   t.notThrows(() => fc.assert(property, { numRuns: trials(20, 1_000) }));
 });
 
-test('a digest in the middle of a snapshot leaves the snapshot as it is @slow', (t) => {
+test('calling digest() while a snapshot is in progress does not change the snapshot @slow', (t) => {
   class Talkative extends Rows {
     override apply(command: Value): Value {
       super.apply(command);
@@ -177,7 +180,7 @@ test('several concurrent snapshots each capture the state at the time they were 
   t.deepEqual(copy.entries(), new Map([['a', 'y']]));
 });
 
-test('a snapshot is taken in as it comes, in pieces of any length @slow', (t) => {
+test('a snapshot can be restored from pieces of any length, and takes effect only at finish() @slow', (t) => {
   const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [register, register] });
   for (let key = 0; key < 20; key += 1) {
@@ -191,7 +194,7 @@ test('a snapshot is taken in as it comes, in pieces of any length @slow', (t) =>
     const reader = copy.restore();
     const piece = new Uint8Array(length);
     for (let at = 0; at < snapshot.length; at += length) {
-      // The same memory for each of them, as a mailbox has it.
+      // Reuse one buffer for all pieces, as a mailbox does.
       const part = snapshot.subarray(at, at + length);
       piece.set(part);
       reader.write(piece.subarray(0, part.length));
@@ -203,7 +206,7 @@ test('a snapshot is taken in as it comes, in pieces of any length @slow', (t) =>
   }
 });
 
-test('a snapshot that is given up lets go of the machine, and of its iterator', (t) => {
+test("closing an unfinished snapshot also closes the custom state machine's snapshot iterator", (t) => {
   const rows = new Rows();
   const machine = storeWith(rows);
   apply(machine, 1, { commands: [{ kind: 'command', key: 'rows', value: 'a' }] });
@@ -218,7 +221,7 @@ test('a snapshot that is given up lets go of the machine, and of its iterator', 
   t.is(snapshot.next(), undefined);
 });
 
-test('the error blames a state machine whose pieces are not bytes, or whose iterator throws', (t) => {
+test('a snapshot fails with RAFT_MACHINE_FAILED if a custom state machine yields a string or throws', (t) => {
   class Bad extends Rows {
     override *snapshot(): Generator<Uint8Array> {
       yield Buffer.from('good');

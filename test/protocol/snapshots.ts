@@ -1,4 +1,4 @@
-/** Whole snapshots, for tests that do not care about their pieces. */
+/** Provides helpers that take and restore a state machine snapshot as a single buffer. */
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import type { StateMachine } from '../../src/state-machine/state-machine.js';
 

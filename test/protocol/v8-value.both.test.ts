@@ -1,4 +1,7 @@
-/** Values with tag 6, as the releases with data formats 1 and 2 have stored them. */
+/**
+ * Tests reading and comparing values in V8's serialization format (tag 6), which releases with data
+ * formats 1 and 2 stored.
+ */
 import assert from 'node:assert/strict';
 import { DefaultSerializer } from 'node:v8';
 import test from 'ava';
@@ -21,14 +24,14 @@ class ReleasedSerializer extends DefaultSerializer {
   }
 }
 
-/** What those releases write on this version of Node.js. */
+/** Encodes a value as those releases would on this Node.js version. */
 function released(value: unknown): Buffer {
   const serializer = new ReleasedSerializer();
   serializer.writeValue(value);
   return stored(serializer.releaseBuffer().toString('hex'));
 }
 
-test('whatever V8 has written is read as the structured clone, and matches its value @slow', (t) => {
+test('any V8-serialized value decodes to its structured clone, and equals its current encoding @slow', (t) => {
   const property = fc.property(anyValue, (value) => {
     const bytes = released(value);
 
@@ -40,7 +43,7 @@ test('whatever V8 has written is read as the structured clone, and matches its v
   t.notThrows(() => fc.assert(property, runs));
 });
 
-test('an error with a cause is read, whether Node.js 20 or a later one has stored it', (t) => {
+test('an error with a cause is decoded, whether Node.js 20 or a later version stored it', (t) => {
   const error = withStack(new TypeError('m', { cause: withStack(new Error('w'), 'T') }));
   const by20 = stored('72546d22016d63726d220177732201542e732201532e');
   const by22 = stored('72546d22016d7322015363726d220177732201542e2e');
@@ -51,34 +54,34 @@ test('an error with a cause is read, whether Node.js 20 or a later one has store
   }
 });
 
-test('a pattern matches in cas even if this Node.js cannot compile it', (t) => {
+test('a stored RegExp can be compared for cas, even if this Node.js version cannot compile it', (t) => {
   // (?i:a), which needs Node.js 23.
   const bytes = stored('522206283f693a612900');
 
   t.true(isSameValue(bytes, Buffer.from('07110806283f693a61290800', 'hex')));
 });
 
-test('a stored -0 is a number for increment', (t) => {
+test('a V8-serialized -0 is read as a number, so that it can be incremented', (t) => {
   const bytes = stored('4e0000000000000080');
 
   t.is(numberAt(bytes, 0, bytes.length), -0);
 });
 
-test('a list matches even if V8 has written each small number with its index and as a float', (t) => {
+test('an array that V8 stored in sparse form, with floats, equals the same array in the current encoding', (t) => {
   const indexes = Array.from({ length: 60 }, (_, i) => (2 * i).toString(16).padStart(2, '0'));
   const elements = indexes.map((index) => `49${index}4e000000000000f03f`);
 
   t.true(isSameValue(stored(`613c${elements.join('')}403c3c`), valueToBytes(indexes.map(() => 1))));
 });
 
-test('a value of 1,000 levels is read', (t) => {
+test('a V8-serialized array nested 1,000 levels deep equals its current encoding', (t) => {
   let value: unknown = 1;
   for (let i = 0; i < 1_000; i++) value = [value];
 
   t.true(isSameValue(released(value), valueToBytes(value)));
 });
 
-test('long texts and lists take no more bytes than they did, so they still fit', (t) => {
+test("long strings and lists are no larger in the current encoding than in V8's, so they still fit", (t) => {
   const numbers = Array.from({ length: 1_000 }, (_, i) => i * 1_000);
   const parts = ['é'.repeat(999), '雪'.repeat(999), numbers, { ...numbers }, numbers.map(String)];
 
@@ -87,7 +90,7 @@ test('long texts and lists take no more bytes than they did, so they still fit',
   }
 });
 
-test('damaged bytes give a value or RAFT_VALUE_UNREADABLE', (t) => {
+test('corrupted bytes either decode to a value or throw RAFT_VALUE_UNREADABLE', (t) => {
   const property = fc.property(anyValue, fc.nat(), fc.nat(255), (value, at, byte) => {
     const bytes = released(value);
     assert.throws(() => decoded(bytes.subarray(0, -1)), { code: 'RAFT_VALUE_UNREADABLE' });

@@ -1,4 +1,7 @@
-/** The bytes of values are stored, and `cas` compares them. They must never change. */
+/**
+ * Tests the binary encoding of values and the handling of corrupted bytes. The encoding must never
+ * change, because the bytes are stored and `cas` compares them.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -40,29 +43,32 @@ const golden: readonly [value: unknown, hex: string][] = [
   [new Int16Array([1]), '07 1703 020100'],
 ];
 
-test('each kind of value has the same bytes on every version of Node.js', (t) => {
+test('each kind of value is encoded to the recorded bytes, and decoded back from them', (t) => {
   for (const [value, hex] of golden) {
     t.is(valueToBytes(value).toString('hex'), hex.replaceAll(' ', ''));
     t.deepEqual(outline(decoded(bytesOf(hex))), outline(value), hex);
   }
 });
 
-soak('plain data has the bytes that msgpackr writes, as in data formats 1 and 2', (t) => {
-  const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
-  const check = (part: unknown): void => {
-    const bytes = Buffer.concat([bytesOf('05'), packr.pack([part])]);
-    assert.ok(valueToBytes([part]).equals(bytes));
-    assert.ok(valueToBytes(decoded(bytes)).equals(bytes));
-  };
+soak(
+  'plain data is encoded to the same bytes as with msgpackr, which data formats 1 and 2 used',
+  (t) => {
+    const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
+    const check = (part: unknown): void => {
+      const bytes = Buffer.concat([bytesOf('05'), packr.pack([part])]);
+      assert.ok(valueToBytes([part]).equals(bytes));
+      assert.ok(valueToBytes(decoded(bytes)).equals(bytes));
+    };
 
-  t.notThrows(() => fc.assert(fc.property(plainValue, check), runs));
-  for (const length of [15, 16, 31, 32, 255, 256, 21_846, 65_535, 65_536]) {
-    const list = new Array(length).fill(1);
-    check([list, { ...list }, new Uint8Array(list), 'x'.repeat(length), '雪'.repeat(length)]);
-  }
-});
+    t.notThrows(() => fc.assert(fc.property(plainValue, check), runs));
+    for (const length of [15, 16, 31, 32, 255, 256, 21_846, 65_535, 65_536]) {
+      const list = new Array(length).fill(1);
+      check([list, { ...list }, new Uint8Array(list), 'x'.repeat(length), '雪'.repeat(length)]);
+    }
+  },
+);
 
-test('every NaN has the same bytes, and matches a stored one with other bits', (t) => {
+test('every NaN is encoded to the same bytes, and equals a stored NaN with a different bit pattern', (t) => {
   const [other] = new Float64Array(new BigUint64Array([0xfff8_0000_0000_0001n]).buffer);
 
   t.deepEqual(valueToBytes({ a: other }), valueToBytes({ a: Number.NaN }));
@@ -71,7 +77,7 @@ test('every NaN has the same bytes, and matches a stored one with other bits', (
   t.false(isSameValue(bytesOf('05 91 cbfff0000000000000'), valueToBytes([Number.NaN])));
 });
 
-test('damaged bytes give a value or RAFT_VALUE_UNREADABLE, and never stop a node', (t) => {
+test('corrupted bytes either decode or throw RAFT_VALUE_UNREADABLE, and comparing them never throws', (t) => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
   const property = fc.property(fc.oneof(anyValue, plainValue), changes, (value, all) => {
     const bytes = valueToBytes(value);
@@ -89,7 +95,7 @@ test('damaged bytes give a value or RAFT_VALUE_UNREADABLE, and never stop a node
   t.notThrows(() => fc.assert(property, runs));
 });
 
-test('bytes that are cut, too long, too deep or that lie about a length are unreadable', (t) => {
+test('truncated, overlong or too deeply nested bytes, and wrong lengths, throw RAFT_VALUE_UNREADABLE', (t) => {
   const parts = golden.map(([, hex]) => bytesOf(hex)).filter(([tag = 0]) => tag > 4);
   const cut = parts.flatMap((bytes) => Array.from(bytes.keys(), (at) => bytes.subarray(0, at)));
   const others = [
@@ -111,7 +117,7 @@ test('bytes that are cut, too long, too deep or that lie about a length are unre
   }
 });
 
-test('holes take no memory: these would need 240 GB', (t) => {
+test('decoding sparse arrays allocates no memory for their holes, which would otherwise need 240 GB', (t) => {
   const bytes = bytesOf(`07 0c e807 ${'0d 8087a70e 01 0400 01'.repeat(1_000)} 00`);
 
   const arrays = decoded(bytes) as unknown[][];
@@ -120,22 +126,22 @@ test('holes take no memory: these would need 240 GB', (t) => {
   t.is((copied(arrays[0]) as unknown[]).length, 30_000_000);
 });
 
-test('the encoder gives up before it has taken more than 256 MiB', (t) => {
-  // A typed array that nobody has written to takes no memory.
+test('encoding a value larger than 256 MiB throws RAFT_VALUE_TOO_LARGE', (t) => {
+  // A typed array uses no physical memory until it is written to.
   const value = { bytes: new Uint8Array(2 ** 28) };
 
   t.throws(() => valueToBytes(value), { code: 'RAFT_VALUE_TOO_LARGE' });
   t.throws(() => valueToBytes(new Set([value])), { code: 'RAFT_VALUE_TOO_LARGE' });
 });
 
-test('a key never reaches a setter of the prototype', (t) => {
+test("a __proto__ key is decoded as an own property, and does not change the object's prototype", (t) => {
   const value = decoded(bytesOf('05 81 a95f5f70726f746f5f5f 81 a161 01')) as object;
 
   t.is(Object.getPrototypeOf(value), Object.prototype);
   t.deepEqual(Object.entries(value), [['__proto__', { a: 1 }]]);
 });
 
-test('a 64-bit counter in text that JavaScript would round cannot be incremented', (t) => {
+test('a counter stored as text cannot be incremented if a JavaScript number cannot represent it exactly', (t) => {
   t.is(exactSumOf(Buffer.from('9007199254740993'), -1_000), undefined);
   t.is(exactSumOf(Buffer.from('9007199254740992'), -1_000), 2 ** 53 - 1_000);
 });

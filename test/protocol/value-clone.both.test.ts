@@ -1,4 +1,7 @@
-/** A value comes back as the structured clone would copy it, or it is refused. */
+/**
+ * Tests that encoding and decoding a value gives the same result as `structuredClone()`, and that a
+ * value that cannot be stored is rejected with RAFT_VALUE_NOT_CLONEABLE.
+ */
 import assert from 'node:assert/strict';
 import { createSecretKey } from 'node:crypto';
 import { EventEmitter } from 'node:events';
@@ -24,7 +27,7 @@ function pathOfRefusal(value: unknown): unknown {
 }
 
 for (const [name, values] of Object.entries({ 'plain data': plainValue, anything: anyValue })) {
-  test(`a value comes back as the structured clone gives it, and with its bytes: ${name}`, (t) => {
+  test(`a decoded value equals its structured clone, and encodes to the same bytes again: ${name}`, (t) => {
     const property = fc.property(values, (value) => {
       const bytes = valueToBytes(value);
 
@@ -36,7 +39,7 @@ for (const [name, values] of Object.entries({ 'plain data': plainValue, anything
   });
 }
 
-test('a leading U+FEFF stays, in a string of any length and at any place', (t) => {
+test('a leading U+FEFF (byte order mark) is preserved in strings of any length, including nested ones', (t) => {
   for (const length of [0, 20, 61, 62, 300, 70_000]) {
     const text = `\ufeff${'x'.repeat(length)}`;
     for (const value of [text, { text }, [text], { [text]: 1 }, new Set([text])]) {
@@ -45,7 +48,7 @@ test('a leading U+FEFF stays, in a string of any length and at any place', (t) =
   }
 });
 
-test('a platform object is rejected with its path, on every version of Node.js', async (t) => {
+test('platform objects such as Blob, URL and MessagePort are rejected, and the error gives their path', async (t) => {
   const { port1 } = new MessageChannel();
   port1.close();
   const objects = {
@@ -89,7 +92,7 @@ test('a platform object is rejected with its path, on every version of Node.js',
   }
 });
 
-test('an instance of a program’s class is its properties, whatever it is called or extends', (t) => {
+test('an instance of a user-defined class is stored as its own properties, whatever its name or base class', (t) => {
   function OldError(): void {}
   OldError.prototype = Object.create(Error.prototype, { constructor: { value: OldError } });
   class Money {}
@@ -111,7 +114,7 @@ test('an instance of a program’s class is its properties, whatever it is calle
   }
 });
 
-test('a subclass or another prototype does not hide what a built-in object holds', (t) => {
+test('a built-in object keeps its contents, even if it is subclassed or its prototype is replaced', (t) => {
   class Quiet extends Map<string, number> {
     override entries(): never {
       throw new Error('not asked');
@@ -129,7 +132,7 @@ test('a subclass or another prototype does not hide what a built-in object holds
   for (const value of values) t.deepEqual(outline(copied(value)), outline(structuredClone(value)));
 });
 
-test('an object of another realm has the bytes of its equal in this one', (t) => {
+test('an object from another VM context is encoded to the same bytes as an equal local object', (t) => {
   const sources = [
     '({ list: [1, new Date(5), new Uint8Array(1)], point: new (class { x = 1 })() })',
     '[new Map([[1, new Set([/a/g])]]), Object(1n), new Int16Array(1), new ArrayBuffer(1)]',
@@ -144,7 +147,7 @@ test('an object of another realm has the bytes of its equal in this one', (t) =>
   }
 });
 
-test('a DOMException and an error that is its own cause come back', (t) => {
+test('a DOMException and an error that is its own cause survive a round trip', (t) => {
   const circular = withStack(new Error('x', { cause: 1 }));
   circular.cause = circular;
 
@@ -158,7 +161,7 @@ test('a DOMException and an error that is its own cause come back', (t) => {
   t.is(error.cause, error);
 });
 
-test('a Float16Array comes back, or is unreadable if this Node.js has none', (t) => {
+test('a Float16Array survives a round trip, or throws RAFT_VALUE_UNREADABLE if Node.js lacks that class', (t) => {
   const bytes = Buffer.from('07170c02003e', 'hex');
   const Halves = Reflect.get(globalThis, 'Float16Array');
 
@@ -190,7 +193,7 @@ test('a getter whose result changes is encoded exactly as one of its results', (
   }
 });
 
-test('a getter may delete a property, and may encode another value', (t) => {
+test('encoding works even if a getter deletes a property or encodes another value', (t) => {
   const value: { first: unknown; gone?: number; last: string } = {
     get first() {
       delete value.gone;
@@ -203,7 +206,7 @@ test('a getter may delete a property, and may encode another value', (t) => {
   t.deepEqual(copied(value), { first: { other: 'value' }, last: 'z' });
 });
 
-test('whatever a getter throws or a proxy does, the error has a code and a path', (t) => {
+test('a getter that throws or a revoked proxy causes RAFT_VALUE_NOT_CLONEABLE, with the path', (t) => {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
   const throwing = (thrown: unknown): object => ({
@@ -219,7 +222,7 @@ test('whatever a getter throws or a proxy does, the error has a code and a path'
   }
 });
 
-test('a view is rejected once its buffer has been transferred or has shrunk below it', (t) => {
+test('a typed array or DataView is rejected if its buffer was transferred or has become too short', (t) => {
   const moved = new ArrayBuffer(8);
   const shrunk = Reflect.construct(ArrayBuffer, [8, { maxByteLength: 8 }]);
   const views = [moved, shrunk].flatMap((buffer: ArrayBuffer) => [

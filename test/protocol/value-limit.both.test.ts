@@ -1,4 +1,7 @@
-/** A limit changes no byte of a value, and refuses exactly what is above it. */
+/**
+ * Tests that the size limit `valueBytesMax` rejects exactly the values that exceed it, and does not
+ * affect how other values are encoded.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -25,26 +28,29 @@ function assertExact({ encode }: Codec, value: unknown, bytes = encode(value)): 
   assert.throws(() => encode(value, bytes.length - 1), { code: 'RAFT_VALUE_TOO_LARGE', message });
 }
 
-soak('a value fits a limit of its size, and no smaller one', (t) => {
-  const examples = [
-    // Their beginning is longer as plain data than all of them in the other form.
-    ['é'.repeat(9_000), new Set()],
-    [...Array(70_000), -0],
-    // Only the plain form is too long.
-    { text: 'é'.repeat(9_000) },
-    Object.assign([], { 0: 1, 4000000000: 2 }),
-    Array.from({ length: 70_000 }, (_, i) => [i % 300, -i, i / 7, 'ab'][i % 4]),
-    -(2n ** 80_000n),
-    [Buffer.from('a'), Uint8Array.of(1)],
-  ].map((value): [unknown] => [value]);
+soak(
+  'a value is accepted with a limit equal to its size, and rejected with a limit one byte smaller',
+  (t) => {
+    const examples = [
+      // The start of each of these is longer in MessagePack than the whole in the general encoding.
+      ['é'.repeat(9_000), new Set()],
+      [...Array(70_000), -0],
+      // Only the MessagePack encoding is too long.
+      { text: 'é'.repeat(9_000) },
+      Object.assign([], { 0: 1, 4000000000: 2 }),
+      Array.from({ length: 70_000 }, (_, i) => [i % 300, -i, i / 7, 'ab'][i % 4]),
+      -(2n ** 80_000n),
+      [Buffer.from('a'), Uint8Array.of(1)],
+    ].map((value): [unknown] => [value]);
 
-  const law = fc.property(anything, (value) => assertExact(codecs.balsa, value));
+    const law = fc.property(anything, (value) => assertExact(codecs.balsa, value));
 
-  t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 500, examples }));
-  t.notThrows(() => assertExact(codecs.bytes, new Uint8Array(9)));
-});
+    t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 500, examples }));
+    t.notThrows(() => assertExact(codecs.bytes, new Uint8Array(9)));
+  },
+);
 
-test('the codec json writes what JSON.stringify writes, up to its limit @slow', (t) => {
+test('the json codec produces the same text as JSON.stringify(), and enforces the size limit exactly @slow', (t) => {
   const named = { toJSON: (key: unknown) => [typeof key, key] };
   const cycle: unknown[] = [];
   cycle.push({ cycle });

@@ -1,3 +1,8 @@
+/**
+ * Tests `encodeValue()` and `decodeValue()`: which values survive a round trip, which are rejected,
+ * and that equal values have equal bytes. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { isRaftError } from '../../src/base/errors.js';
@@ -30,7 +35,7 @@ function refusal(value: unknown): { code: unknown; path: unknown } {
   return { code: undefined, path: undefined };
 }
 
-test('what MessagePack alone would change comes back unchanged', (t) => {
+test('values that MessagePack cannot represent, such as -0, sparse arrays and Maps, survive a round trip', (t) => {
   const shared = { a: 1 };
   const sparse: unknown[] = [1];
   sparse[2] = 3;
@@ -73,7 +78,7 @@ test('what MessagePack alone would change comes back unchanged', (t) => {
   t.false(1 in (roundTrip(sparse) as unknown[]));
 });
 
-test('identity inside a value is kept: shared parts and cycles', (t) => {
+test('shared references and cycles inside a value are preserved', (t) => {
   const part = { a: 1 };
   const cyclic: { parts: unknown[]; self?: unknown } = { parts: [part, part] };
   cyclic.self = cyclic;
@@ -86,7 +91,7 @@ test('identity inside a value is kept: shared parts and cycles', (t) => {
   t.is(a, b);
 });
 
-test('an invalid date, an error and its cause come back', (t) => {
+test('an invalid Date, and an error with its cause and stack, survive a round trip', (t) => {
   const error = new RangeError('too far', { cause: { miles: 3 } });
 
   const bytes = encode([new Date(Number.NaN), error]);
@@ -101,7 +106,7 @@ test('an invalid date, an error and its cause come back', (t) => {
   t.true(roundTrip(disguised) instanceof Error);
 });
 
-test('a Buffer and a Uint8Array each come back in their class, in any mix', (t) => {
+test('Buffers and Uint8Arrays each keep their class, even when they are mixed in one value', (t) => {
   const [buffer, plain] = [() => Buffer.from('a pool holds more'), () => Uint8Array.of(1, 2)];
   const mix = (length: number) => Array.from({ length }, (_, at) => (at % 3 ? plain() : buffer()));
   const twice = buffer();
@@ -116,7 +121,7 @@ test('a Buffer and a Uint8Array each come back in their class, in any mix', (t) 
   t.deepEqual(roundTrip(new Uint8Array(new SharedArrayBuffer(2)).fill(7)), Uint8Array.of(7, 7));
 });
 
-test('a byte array that was read has memory of its own, except for a small Buffer', (t) => {
+test('a decoded byte array has its own ArrayBuffer, except that a small Buffer uses the Buffer pool', (t) => {
   for (const length of [0, 1, 100, 5_000]) {
     for (const bytes of [Buffer.alloc(length), new Uint8Array(length)]) {
       const isPooled = Buffer.isBuffer(bytes) && length === 100;
@@ -128,7 +133,7 @@ test('a byte array that was read has memory of its own, except for a small Buffe
   }
 });
 
-test('an object that occurs twice comes back as one, however many objects precede it', (t) => {
+test('an object that occurs twice is decoded as one object, however many objects precede it', (t) => {
   for (const length of [1, 62, 63, 64, 65, 200]) {
     const list = Array.from({ length }, () => ({}));
     for (const at of [0, length - 1]) {
@@ -139,7 +144,7 @@ test('an object that occurs twice comes back as one, however many objects preced
   }
 });
 
-test('only the bytes of a view are stored, never the rest of its pool', (t) => {
+test('only the bytes of a typed array are stored, not the rest of its ArrayBuffer', (t) => {
   const pool = new ArrayBuffer(8192);
   const view = new Uint16Array(pool, 512, 2);
 
@@ -150,7 +155,7 @@ test('only the bytes of a view are stored, never the rest of its pool', (t) => {
   t.is(back.buffer.byteLength, 4);
 });
 
-test('a value that structured clone rejects is rejected, and the offending part is named', (t) => {
+test('a value that structuredClone() rejects is rejected, and the error gives the path of the bad part', (t) => {
   const code = 'RAFT_VALUE_NOT_CLONEABLE';
   const getter = {
     get broken(): never {
@@ -177,7 +182,7 @@ test('a value that structured clone rejects is rejected, and the offending part 
   t.deepEqual(refusal(cyclic), { code, path: 'value.on' });
 });
 
-test('a process-local value is rejected, although structured clone shares it', (t) => {
+test('a SharedArrayBuffer, Blob or WebAssembly module is rejected, although structuredClone() accepts it', (t) => {
   const code = 'RAFT_VALUE_NOT_CLONEABLE';
   const { Module: WasmModule } = Reflect.get(globalThis, 'WebAssembly');
   const header = [0, 97, 115, 109, 1, 0, 0, 0];
@@ -209,7 +214,7 @@ function nest(levels: number, wrap: (value: unknown) => unknown = (value) => [va
   return value;
 }
 
-test('a value may have 1,000 levels of anything, and not one more @slow', (t) => {
+test('a value can be nested 1,000 levels deep in any kind of container, but 1,001 levels are rejected @slow', (t) => {
   for (const [name, wrap] of Object.entries(nestings)) {
     const bytes = encode(nest(1_000, wrap));
 
@@ -223,7 +228,7 @@ test('a value may have 1,000 levels of anything, and not one more @slow', (t) =>
   t.is(refusal(nest(200_000)).code, 'RAFT_VALUE_NOT_CLONEABLE');
 });
 
-test('the form of a value does not depend on how much stack is left', (t) => {
+test('with the call stack nearly full, a value is either rejected or encoded to the same bytes as usual', (t) => {
   for (const value of [nest(40), nest(60, nestings['object']), nest(80)]) {
     const form = encode(value);
     let refusals = 0;
@@ -231,7 +236,7 @@ test('the form of a value does not depend on how much stack is left', (t) => {
       try {
         return atTheEndOfTheStack();
       } catch (error) {
-        // Here is a little more stack than where this came from.
+        // This frame has slightly more stack space than the one that threw.
         if (isRaftError(error, 'RAFT_VALUE_NOT_CLONEABLE')) refusals += 1;
         return encode(value);
       }
@@ -242,7 +247,7 @@ test('the form of a value does not depend on how much stack is left', (t) => {
   }
 });
 
-test('an instance of a class has the bytes of the plain object that it comes back as', (t) => {
+test('a class instance is encoded to the same bytes as a plain object with the same properties', (t) => {
   class Point {
     x = 1;
   }
@@ -253,7 +258,7 @@ test('an instance of a class has the bytes of the plain object that it comes bac
   t.true(encode([new Point()]).equals(encode([{ x: 1 }])));
 });
 
-test('an array has the same bytes whether V8 thinks that it may have holes or not', (t) => {
+test('an array is encoded to the same bytes whether V8 represents it as holey or packed', (t) => {
   const holey = new Array<unknown>(2).fill('x');
   const grown: unknown[] = [];
   grown[1] = 'x';
@@ -265,7 +270,7 @@ test('an array has the same bytes whether V8 thinks that it may have holes or no
   t.true(encode(nest(100, (v) => new Array(1).fill(v))).equals(encode(nest(100))));
 });
 
-test('equal values have equal bytes, which is what cas compares', (t) => {
+test('equal values have equal bytes and different values do not, which cas relies on', (t) => {
   const equal: [unknown, unknown][] = [
     ['abc', `a${'bc'}`],
     ['é', 'é'],
@@ -309,7 +314,7 @@ test('the bytes of a value do not depend on what was encoded before', (t) => {
   t.true(encode(value).equals(first));
 });
 
-test('encoding returns -1 for every buffer size that is too small for the value', (t) => {
+test('encodeValue() returns -1 and does not overrun the buffer if the value does not fit', (t) => {
   const values = [
     'ascii',
     'é'.repeat(20),
@@ -333,7 +338,7 @@ test('encoding returns -1 for every buffer size that is too small for the value'
   }
 });
 
-test('a decoded value is a copy: the memory may be used again (pitfall 42)', (t) => {
+test('a decoded value is a copy, so overwriting the source buffer does not change it (pitfall 42)', (t) => {
   const values = [
     'text',
     'é',
@@ -351,7 +356,7 @@ test('a decoded value is a copy: the memory may be used again (pitfall 42)', (t)
   }
 });
 
-test('a value that is changed after it was encoded stays as it was (pitfall 42)', (t) => {
+test('modifying a value after it was encoded does not change the encoded bytes (pitfall 42)', (t) => {
   const value = { list: [1], bytes: new Uint8Array([1]) };
   const bytes = encode(value);
 
@@ -361,13 +366,13 @@ test('a value that is changed after it was encoded stays as it was (pitfall 42)'
   t.deepEqual(decodeValue(bytes, 0, bytes.length), { list: [1], bytes: new Uint8Array([1]) });
 });
 
-test('bytes without a known tag are an error, not a value', (t) => {
+test('decoding bytes with an unknown tag throws RAFT_VALUE_UNREADABLE', (t) => {
   const error = t.throws(() => decodeValue(Buffer.from([99, 1]), 0, 2));
 
   t.true(isRaftError(error, 'RAFT_VALUE_UNREADABLE'));
 });
 
-test('bytes that were read are nobody else’s, whatever memory they stand in', (t) => {
+test('a decoded Uint8Array is unaffected by writes to its source or to another decoded copy', (t) => {
   for (const length of [1, 64, 65, 100, 1024, 1025]) {
     const source = Buffer.alloc(length + 1, 7);
     const end = encodeValue(new Uint8Array(length).fill(7), source, 0, source.length);
@@ -383,7 +388,10 @@ test('bytes that were read are nobody else’s, whatever memory they stand in', 
   }
 });
 
-/** Node 20 copies what must not be moved, later versions refuse it. */
+/**
+ * Tries to transfer a buffer. If it is untransferable, Node.js 20 copies it and later versions
+ * throw.
+ */
 function transfer(memory: ArrayBuffer): void {
   const { port1, port2 } = new MessageChannel();
   try {

@@ -1,4 +1,6 @@
-/** Values of every kind for property tests, and a strict way to compare them. */
+/**
+ * Provides generators of arbitrary values for property tests, and a strict way to compare values.
+ */
 import * as types from 'node:util/types';
 import fc from 'fast-check';
 import { decodeValue, valueToBytes } from '../../src/protocol/value.js';
@@ -11,7 +13,7 @@ export function copied(value: unknown): unknown {
   return decoded(valueToBytes(value));
 }
 
-/** An error whose stack is the same wherever it is made. */
+/** Gives an error a fixed stack, so that it does not depend on where the error was created. */
 export function withStack<T extends Error>(error: T, stack: unknown = 'S'): T {
   return Object.assign(error, { stack });
 }
@@ -39,7 +41,7 @@ const date = fc.oneof(
   nearPowerOfTwo.map((seconds) => new Date(seconds * 1_000)),
 );
 
-/** What MessagePack holds, except NaN, whose bits other writers do not fix. */
+/** Values that MessagePack can represent, except NaN, whose bits vary between encoders. */
 export const plainValue: fc.Arbitrary<unknown> = fc.anything({
   key: usualKey,
   maxDepth: 3,
@@ -117,12 +119,12 @@ const { tree } = fc.letrec<{ tree: unknown }>((tie) => {
   };
 });
 
-/** What every version of `structuredClone` copies, with cycles and shared parts. */
+/** Values that every version of `structuredClone` copies, including cycles and shared parts. */
 export const anyValue: fc.Arbitrary<unknown> = tree;
 
 /**
- * All that a program can see of a value, as nested arrays. `deepStrictEqual` alone overlooks the
- * order of keys, stacks, and which parts are the same object.
+ * Describes everything observable about a value, as nested arrays. `deepStrictEqual` alone ignores
+ * key order, error stacks and object identity.
  */
 export function outline(value: unknown, seen: Map<unknown, number> = new Map()): unknown {
   if (typeof value !== 'object' || value === null) return value;

@@ -1,4 +1,9 @@
-/** Leases: pitfall 31 of docs/internals/mutation-tests.md. */
+/**
+ * Tests the leader lease, which lets a leader serve reads without contacting other nodes for as
+ * long as no other leader can have been elected. Voters guarantee this by rejecting votes shortly
+ * after they have received a heartbeat. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import { seedsOf, trials } from '../support/seeds.js';
 import { sized, test } from '../support/soak.js';
 import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';
@@ -6,7 +11,7 @@ import { TestNetwork } from './harness/network.js';
 import type { TestNode } from './harness/node.js';
 import { follower, leader, storedVote } from './harness/roles.js';
 
-/** A leader of three with CheckQuorum whose noop is committed. Its lease clock is at 10. */
+/** Returns a three-node leader with CheckQuorum and a committed no-op. Its lease clock is at 10. */
 function settled(options: Parameters<typeof leader>[0] = {}): TestNode {
   const node = leader({ checkQuorum: true, leaseDriftTicks: 0, ...options });
   const { currentTerm: term, lastLogIndex: matchIndex } = node.raft;
@@ -15,7 +20,7 @@ function settled(options: Parameters<typeof leader>[0] = {}): TestNode {
   return node;
 }
 
-/** The leader sends a heartbeat now; returns when, on its lease clock. */
+/** Ticks until the leader sends a heartbeat, and returns the send time on its lease clock. */
 function beat(node: TestNode): number {
   node.sent();
   for (let i = 0; i < 2; i += 1) {
@@ -61,8 +66,8 @@ for (const [mayHavePromised, votedFor] of [
   [true, undefined],
   [false, 'n2'],
 ] as const) {
-  const title = `a node that starts in term 3 votes for ${votedFor ?? 'nobody'} yet`;
-  test(`${title} if it may have promised a leader: ${mayHavePromised ?? 'by default'}`, (t) => {
+  const title = `a node that has just restarted votes for ${votedFor ?? 'nobody'}`;
+  test(`${title} if mayHavePromised (a lease to a leader) is ${mayHavePromised ?? 'omitted'}`, (t) => {
     const node = follower({
       hardState: { currentTerm: 3 },
       checkQuorum: true,
@@ -76,8 +81,12 @@ for (const [mayHavePromised, votedFor] of [
 }
 
 for (const [title, endedTerm, votedFor] of [
-  ['a voter protects its leader no longer once the leader has ended', 3, 'n2'],
-  ['late news of the end of an earlier leader does not harm its successor', 2, undefined],
+  ['a voter grants votes immediately once it is told that its leader has stopped', 3, 'n2'],
+  [
+    "a late report that an earlier leader stopped does not end the current leader's lease",
+    2,
+    undefined,
+  ],
 ] as const) {
   test(title, (t) => {
     const node = follower({ hardState: { currentTerm: 3 }, checkQuorum: true });
@@ -120,7 +129,7 @@ test('a late report that a leader has stopped starts no campaign against its suc
   t.is(node.raft.currentTerm, 4);
 });
 
-test('the drift allowed is taken off the lease', (t) => {
+test('the lease is shortened by leaseDriftTicks', (t) => {
   const node = settled({ leaseDriftTicks: 3 });
   const sentAt = beat(node);
   node.step(heartbeatAnswer({ term: 1, sentAt }));
@@ -132,7 +141,7 @@ test('the drift allowed is taken off the lease', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('the lease is that of the slowest node of the fastest quorum', (t) => {
+test('the lease runs from the most recent heartbeat that a quorum has acknowledged', (t) => {
   const node = settled({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
   const first = beat(node);
   node.step(heartbeatAnswer({ term: 1, sentAt: first, from: 'n2' }));
@@ -148,7 +157,7 @@ test('the lease is that of the slowest node of the fastest quorum', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('a stalled thread that wakes up has lost its lease', (t) => {
+test('a leader whose thread was stalled has lost its lease when it resumes', (t) => {
   const node = settled();
   const sentAt = beat(node);
   node.step(heartbeatAnswer({ term: 1, sentAt }));
@@ -160,7 +169,7 @@ test('a stalled thread that wakes up has lost its lease', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('no lease without CheckQuorum (raft-rs …without_check_quorum)', (t) => {
+test('a leader has no lease if CheckQuorum is disabled (raft-rs …without_check_quorum)', (t) => {
   const node = settled({ checkQuorum: false });
   const sentAt = beat(node);
 
@@ -169,7 +178,7 @@ test('no lease without CheckQuorum (raft-rs …without_check_quorum)', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('no lease at a follower, and none before the own first commit', (t) => {
+test('a follower has no lease, and neither does a leader that has not yet committed in its term', (t) => {
   t.is(follower({ checkQuorum: true }).raft.leaseReadIndex(), undefined);
 
   const node = leader({ checkQuorum: true, terms: [1, 1] });
@@ -179,7 +188,7 @@ test('no lease at a follower, and none before the own first commit', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('pitfall 31: no lease during a transfer, nor after one whose order may still arrive (etcd-io/raft#99)', (t) => {
+test('pitfall 31: there is no lease during a transfer, or after one whose TimeoutNow may still arrive (etcd-io/raft#99)', (t) => {
   const node = settled();
   const answer = () => {
     const sentAt = beat(node);
@@ -196,7 +205,7 @@ test('pitfall 31: no lease during a transfer, nor after one whose order may stil
   t.is(node.raft.leaseReadIndex(), undefined, 'the order is still out there');
 });
 
-test('pitfall 31: a transfer that never got to its order gives the lease back', (t) => {
+test('pitfall 31: the lease is restored if a transfer times out before TimeoutNow was sent', (t) => {
   const node = settled();
   node.propose('x');
   const answer = () => {
@@ -221,9 +230,9 @@ test('a single voter always holds its lease', (t) => {
 });
 
 /**
- * Three nodes whose clocks run at different rates: out of a hundred steps node i ticks in
- * `rates[i]`. Links come and go, leaders hand over, nodes restart. Counts lease reads that were
- * older than what was committed somewhere when they were served.
+ * Runs three nodes whose clocks run at different rates: node i ticks in `rates[i]` of 100 steps.
+ * Partitions, transfers and restarts happen at random. Returns the number of lease reads that were
+ * served, and how many of them were stale.
  */
 function staleLeaseReads(seed: number, rates: readonly number[], drift: number): number[] {
   const net = new TestNetwork({ size: 3, seed, leaseDriftTicks: drift });
@@ -238,7 +247,7 @@ function staleLeaseReads(seed: number, rates: readonly number[], drift: number):
       phase[i] = (phase[i] ?? 0) - 100;
       net.at(id, (node) => node.tick());
     }
-    // A message is under way for up to a few steps.
+    // A message stays in flight for up to a few steps.
     for (let i = net.queue.length; i > 0; i -= 1) if (net.prng.next() < 0.7) net.deliver();
     const chance = net.prng.next();
     const someone = net.prng.pick(ids);
@@ -263,7 +272,7 @@ function restart(node: TestNode): void {
 }
 
 sized(
-  'within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers @slow',
+  'no lease read is stale while clock drift is within the limit, despite partitions and transfers @slow',
   (t) => {
     let reads = 0;
     for (const seed of seedsOf('lease reads', { quick: 2, full: 12, first: 0 })) {
@@ -282,8 +291,8 @@ for (const { ticks, drift, isStale } of [
   { ticks: 0.3, drift: 7, isStale: false },
   { ticks: 0.8, drift: 2, isStale: false },
 ]) {
-  const outcome = isStale ? 'a stale read happens, so these tests can fail' : 'no read is stale';
-  test(`a cut-off leader at ${ticks} of the speed, drift of ${drift} allowed: ${outcome}`, (t) => {
+  const outcome = isStale ? 'serves a stale read' : 'serves no stale read';
+  test(`an isolated leader whose clock runs at ${ticks} times normal speed, with leaseDriftTicks ${drift}, ${outcome}`, (t) => {
     const net = new TestNetwork({ size: 3, leaseDriftTicks: drift });
     net.elect('n1');
     net.tick(2);

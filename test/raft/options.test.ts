@@ -1,5 +1,6 @@
 /**
- * Options: each one out of range is one clear error.
+ * Tests that the `Raft` constructor rejects each invalid option with an error that names the
+ * problem.
  */
 import test from 'ava';
 import { Raft, type RaftOptions } from '../../src/raft/index.js';
@@ -14,7 +15,7 @@ const valid: RaftOptions = {
   drawElectionTicks: (min) => min,
 };
 
-test('the smallest set of options is enough', (t) => {
+test('a Raft node can be created with only the required options', (t) => {
   t.is(new Raft(valid).role, 'follower');
 });
 
@@ -23,40 +24,52 @@ const hardState = { currentTerm: 1 };
 const log = { snapshotIndex: 0, snapshotTerm: 0, entries };
 
 for (const [what, change, message] of [
-  ['no voter', { configuration: { voters: [] } }, /at least one node/],
-  ['a node named twice', { configuration: { voters: ['n1', 'n1'] } }, /duplicate node id: n1, n1/],
-  ['an id that is no string', { configuration: { voters: [7 as unknown as string] } }, /node ids/],
+  ['a configuration without voters', { configuration: { voters: [] } }, /at least one node/],
+  ['a duplicate node id', { configuration: { voters: ['n1', 'n1'] } }, /duplicate node id: n1, n1/],
+  ['a non-string node id', { configuration: { voters: [7 as unknown as string] } }, /node ids/],
   [
-    'a voter that is a learner',
+    'a node that is both a voter and a learner',
     { configuration: { voters: ['n1'], learners: ['n1'] } },
     /n1 cannot be both a voter and a learner/,
   ],
-  ['no id', { id: '' }, /'id' must be a non-empty string/],
-  ['no draw', { drawElectionTicks: 5 as never }, /'drawElectionTicks' must be a function/],
-  ['no heartbeat', { heartbeatTicks: 0 }, /heartbeatTicks must be an integer of at least 1/],
-  ['a heartbeat as long as an election', { heartbeatTicks: 10 }, /electionTicksMin .* at least 11/],
+  ['an empty id', { id: '' }, /'id' must be a non-empty string/],
   [
-    'an election range upside down',
+    'a drawElectionTicks that is not a function',
+    { drawElectionTicks: 5 as never },
+    /'drawElectionTicks' must be a function/,
+  ],
+  ['heartbeatTicks of 0', { heartbeatTicks: 0 }, /heartbeatTicks must be an integer of at least 1/],
+  [
+    'a heartbeat interval as long as the election timeout',
+    { heartbeatTicks: 10 },
+    /electionTicksMin .* at least 11/,
+  ],
+  [
+    'electionTicksMax below electionTicksMin',
     { electionTicksMax: 9 },
     /electionTicksMax .* at least 10, but is 9/,
   ],
-  ['half a tick', { electionTicksMin: 10.5 }, /electionTicksMin/],
-  ['a drift longer than an election', { leaseDriftTicks: 11 }, /leaseDriftTicks .* from 0 to 10/],
-  ['no window', { inflightEntriesMax: 0 }, /inflightEntriesMax/],
-  ['no window of bytes', { inflightBytesMax: Number.NaN }, /inflightBytesMax .* but is NaN/],
-  ['no append bytes', { appendBytesMax: -1 }, /appendBytesMax/],
-  ['no uncommitted bytes', { uncommittedBytesMax: 0 }, /uncommittedBytesMax/],
-  ['no reads', { readsMax: Number.POSITIVE_INFINITY }, /readsMax/],
-  ['an odd incarnation', { incarnation: -1 }, /incarnation/],
-  ['a negative term', { hardState: { currentTerm: -1 } }, /hardState.currentTerm/],
-  ['entries of a term not reached', { log }, /term of log entry 1 .* from 0 to 0/],
+  ['a fractional electionTicksMin', { electionTicksMin: 10.5 }, /electionTicksMin/],
   [
-    'a hole in the log',
+    'leaseDriftTicks above the election timeout',
+    { leaseDriftTicks: 11 },
+    /leaseDriftTicks .* from 0 to 10/,
+  ],
+  ['inflightEntriesMax of 0', { inflightEntriesMax: 0 }, /inflightEntriesMax/],
+  ['inflightBytesMax of NaN', { inflightBytesMax: Number.NaN }, /inflightBytesMax .* but is NaN/],
+  ['a negative appendBytesMax', { appendBytesMax: -1 }, /appendBytesMax/],
+  ['uncommittedBytesMax of 0', { uncommittedBytesMax: 0 }, /uncommittedBytesMax/],
+  ['an infinite readsMax', { readsMax: Number.POSITIVE_INFINITY }, /readsMax/],
+  ['a negative incarnation', { incarnation: -1 }, /incarnation/],
+  ['a negative term', { hardState: { currentTerm: -1 } }, /hardState.currentTerm/],
+  ['log entries with a term above currentTerm', { log }, /term of log entry 1 .* from 0 to 0/],
+  [
+    'a gap in the log',
     { hardState, log: { ...log, entries: [entryAt(1, 1), entryAt(3, 1)] } },
     /must be consecutive, but found index 3 where 2 was expected/,
   ],
   [
-    'terms that go back',
+    'log entries with decreasing terms',
     { hardState: { currentTerm: 2 }, log: { ...log, entries: [entryAt(1, 2), entryAt(2, 1)] } },
     /term of log entry 2/,
   ],
@@ -70,9 +83,13 @@ for (const [what, change, message] of [
     { hardState, log: { snapshotIndex: 3, snapshotTerm: 1, entries } },
     /ends at index 2, but must reach 'log.snapshotIndex' \(3\)/,
   ],
-  ['applied beyond the log', { hardState, log, applied: 3 }, /applied .* from 0 to 2, but is 3/],
+  [
+    'an applied index beyond the end of the log',
+    { hardState, log, applied: 3 },
+    /applied .* from 0 to 2, but is 3/,
+  ],
 ] as const) {
-  test(`refused: ${what}`, (t) => {
+  test(`the Raft constructor rejects ${what}`, (t) => {
     const error = t.throws(() => new Raft({ ...valid, ...(change as Partial<RaftOptions>) }));
 
     t.regex(error?.message ?? '', message);

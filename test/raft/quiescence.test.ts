@@ -1,4 +1,7 @@
-/** Quiescence: when a cluster needs no heartbeats, and how that ends. */
+/**
+ * Tests quiescence, in which an idle Raft cluster stops sending heartbeats and pauses its election
+ * timers, and tests what wakes it up again.
+ */
 import test from 'ava';
 import { heartbeat, only, preVote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
@@ -6,7 +9,7 @@ import { follower } from './harness/roles.js';
 
 const calm = { isAwaited: false };
 
-/** Three nodes that have something in their logs and are quiescent. */
+/** Returns a quiescent three-node cluster with one committed write. */
 function quiescent(): TestNetwork {
   const net = new TestNetwork({ size: 3, checkQuorum: true });
   net.elect('n1');
@@ -15,7 +18,7 @@ function quiescent(): TestNetwork {
   return net;
 }
 
-/** Lets time pass for the nodes that have something to do then. Returns how many messages came. */
+/** Advances time on the nodes that are not asleep, and returns the number of messages delivered. */
 function pass(net: TestNetwork, ticks: number, isAwaited = false): number {
   let messages = 0;
   net.onArrival = () => {
@@ -32,7 +35,7 @@ function pass(net: TestNetwork, ticks: number, isAwaited = false): number {
 
 const dueTicks = (net: TestNetwork): number[] => net.running.map(({ raft }) => raft.dueTicks);
 
-test('a cluster falls silent when nobody waits and every node has every entry', (t) => {
+test('a cluster stops sending messages when no caller is waiting and every node has every entry', (t) => {
   const net = quiescent();
 
   t.deepEqual(dueTicks(net), [Infinity, Infinity, Infinity]);
@@ -57,7 +60,7 @@ test('a leader is not quiescent while a node lacks an entry or does not respond'
   t.deepEqual(dueTicks(net), [Infinity, Infinity, Infinity]);
 });
 
-test('when a caller is waiting, the leader resumes contact and is not deposed', (t) => {
+test('when a caller starts waiting after a long idle period, the leader resumes heartbeats and is not deposed', (t) => {
   const net = quiescent();
   for (const { raft } of net.running) raft.elapse(10_000);
 
@@ -67,7 +70,7 @@ test('when a caller is waiting, the leader resumes contact and is not deposed', 
   t.is(net.leader?.raft.currentTerm, 1);
 });
 
-test('a leader that is gone when somebody waits is replaced within two election timeouts', (t) => {
+test('a leader that crashed during quiescence is replaced within two election timeouts once a caller waits', (t) => {
   const net = quiescent();
   net.node('n1').crash();
   let ticks = 0;
@@ -80,7 +83,7 @@ test('a leader that is gone when somebody waits is replaced within two election 
   t.true(ticks <= 2 * 19, `${ticks}`);
 });
 
-test('a leader that has slept has no lease', (t) => {
+test("a leader's lease expires during quiescence", (t) => {
   const net = quiescent();
   const { raft } = net.node('n1');
 
@@ -89,7 +92,7 @@ test('a leader that has slept has no lease', (t) => {
   t.is(raft.leaseReadIndex(), undefined);
 });
 
-test('a lease expires if enough time has passed since the clock was read', (t) => {
+test('leaseReadIndex() returns no index if the time elapsed since the last tick exceeds the lease', (t) => {
   const net = new TestNetwork({ size: 3, checkQuorum: true, leaseDriftTicks: 0 });
   net.elect('n1');
   net.tick(3);
@@ -99,7 +102,7 @@ test('a lease expires if enough time has passed since the clock was read', (t) =
   t.is(raft.leaseReadIndex(10), undefined);
 });
 
-test('a quiescent follower wakes up when another node asks for votes', (t) => {
+test('a quiescent follower wakes up when another node requests a pre-vote', (t) => {
   const node = follower();
   node.step(heartbeat({ term: 1, isResting: true }));
   t.is(node.raft.dueTicks, Number.POSITIVE_INFINITY);
@@ -109,7 +112,7 @@ test('a quiescent follower wakes up when another node asks for votes', (t) => {
   t.true(node.raft.dueTicks < Number.POSITIVE_INFINITY);
 });
 
-test('a follower sleeps for at most one heartbeat interval, and a stall counts as no more', (t) => {
+test('an active follower sleeps for at most one heartbeat interval, and a longer stall counts as only one', (t) => {
   const node = follower({ electionTicksMin: 10, electionTicksMax: 10, heartbeatTicks: 2 });
   node.step(heartbeat({ term: 1 }));
 
@@ -122,7 +125,7 @@ test('a follower sleeps for at most one heartbeat interval, and a stall counts a
   t.is(node.raft.role, 'candidate');
 });
 
-test('a write that nobody has to wait for returns to quiescence after one round of heartbeats', (t) => {
+test('after a write, a cluster with no waiting caller is quiescent again after one round of heartbeats', (t) => {
   const net = quiescent();
   net.propose('n1', 'y');
 
@@ -132,7 +135,7 @@ test('a write that nobody has to wait for returns to quiescence after one round 
   for (const { texts } of net.running) t.deepEqual(texts, ['x', 'y']);
 });
 
-test('a leader that is woken sends its heartbeats immediately', (t) => {
+test('a quiescent leader sends heartbeats immediately when it is woken', (t) => {
   t.is(pass(quiescent(), 0, true), 4);
 });
 
@@ -149,7 +152,7 @@ test('a quiescent follower waits for its full election timeout after it wakes up
   t.is(node.raft.role, 'candidate');
 });
 
-test('a late copy of an append wakes a follower, and the leader sends it to sleep again', (t) => {
+test('after a delayed duplicate AppendEntries wakes a follower, the cluster becomes quiescent again', (t) => {
   const net = quiescent();
   const appends = [];
   net.onArrival = (message) => {

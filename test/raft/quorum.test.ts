@@ -1,4 +1,7 @@
-/** Quorum arithmetic against the naive way to count: pitfall 16 of docs/internals/mutation-tests.md. */
+/**
+ * Tests the quorum arithmetic for commits and elections, mostly by comparing it with naive
+ * counting. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { createConfiguration } from '../../src/raft/configuration.js';
@@ -19,7 +22,7 @@ const reached = fc
   .array(fc.integer({ min: 0, max: 8 }), { minLength: ids.length, maxLength: ids.length })
   .map((values) => new Map(ids.map((id, i) => [id, values[i] ?? 0])));
 
-/** The highest value that more than half of the nodes have reached, by trying them all. */
+/** Finds the highest value that more than half of the nodes have reached, by brute force. */
 function naive(nodes: readonly string[], values: ReadonlyMap<string, number>): number {
   for (let value = 8; value > 0; value -= 1) {
     const count = nodes.filter((id) => (values.get(id) ?? 0) >= value).length;
@@ -28,7 +31,7 @@ function naive(nodes: readonly string[], values: ReadonlyMap<string, number>): n
   return 0;
 }
 
-test('pitfall 16: what a majority reached, 1 to 9 voters (etcd quorum/quick_test.go)', (t) => {
+test('pitfall 16: quorumValue() is the highest value that a majority of 1 to 9 voters has reached (etcd quorum/quick_test.go)', (t) => {
   fc.assert(
     fc.property(voters, reached, (members, values) => {
       const configuration = createConfiguration({ voters: members });
@@ -40,7 +43,7 @@ test('pitfall 16: what a majority reached, 1 to 9 voters (etcd quorum/quick_test
   t.pass();
 });
 
-test('what both majorities of a joint configuration reached (etcd joint_commit.txt)', (t) => {
+test("in a joint configuration, quorumValue() is the lower of the two majorities' values (etcd joint_commit.txt)", (t) => {
   fc.assert(
     fc.property(voters, voters, reached, (incoming, outgoing, values) => {
       const configuration = createConfiguration({ voters: incoming, outgoing });
@@ -53,7 +56,7 @@ test('what both majorities of a joint configuration reached (etcd joint_commit.t
   t.pass();
 });
 
-test('learners never count, whatever they have reached', (t) => {
+test('learners never affect quorumValue()', (t) => {
   fc.assert(
     fc.property(voters, reached, (members, values) => {
       const learners = ids.filter((id) => !members.includes(id));
@@ -66,7 +69,7 @@ test('learners never count, whatever they have reached', (t) => {
   t.pass();
 });
 
-test('an election is won by a majority of yes, lost when none is possible, else open', (t) => {
+test('voteResult() is won with a majority of votes, lost once that is impossible, and otherwise pending', (t) => {
   const answer = fc.constantFrom(true, false, undefined);
   const answers = fc.array(answer, { minLength: ids.length, maxLength: ids.length });
   const outgoings = fc.option(voters, { nil: undefined });
@@ -96,7 +99,7 @@ test('an election is won by a majority of yes, lost when none is possible, else 
 });
 
 for (const [size, majority] of [1, 2, 2, 3, 3, 4, 4, 5, 5].entries()) {
-  test(`pitfall 16: ${majority} of ${size + 1} are a quorum, one less is not`, (t) => {
+  test(`pitfall 16: ${majority} of ${size + 1} voters are a quorum, but one fewer is not`, (t) => {
     const members = ids.slice(0, size + 1);
     const configuration = createConfiguration({ voters: members });
     const some = (count: number) => (id: string) => members.indexOf(id) < count;
@@ -119,7 +122,7 @@ test('two quorums of one configuration always share a voter', (t) => {
   t.pass();
 });
 
-test('sets of bits have a quorum where lists of names have one, also in a joint configuration', (t) => {
+test('hasQuorumOfBits() agrees with hasQuorum(), including in joint configurations', (t) => {
   const bitsOf = (some: readonly string[]): number =>
     some.reduce((bits, id) => bits | (1 << ids.indexOf(id)), 0);
   const outgoing = fc.oneof(fc.constant<string[]>([]), voters);
@@ -134,7 +137,7 @@ test('sets of bits have a quorum where lists of names have one, also in a joint 
   t.false(hasQuorumOfBits(0, 0, -1), 'no voters are no quorum');
 });
 
-test('a majority is more than half of the nodes, and a minority is what it can do without', (t) => {
+test('majorityOf() is more than half of the nodes, and minorityOf() is the number that can fail', (t) => {
   t.deepEqual([1, 2, 3, 4, 5].map(majorityOf), [1, 2, 2, 3, 3]);
   t.deepEqual([0, 1, 2, 3, 4, 5].map(minorityOf), [0, 0, 0, 1, 1, 2]);
 });

@@ -1,4 +1,9 @@
-/** ReadIndex: pitfalls 29 and 30 of docs/internals/mutation-tests.md. */
+/**
+ * Tests ReadIndex, the protocol for linearizable reads. The leader confirms a batch of reads with
+ * one round of heartbeats, and a follower asks the leader for the index to read at. Names in
+ * parentheses are similar tests in other projects. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import {
   append,
@@ -30,7 +35,7 @@ const roundsOf = (node: TestNode): number[] => [
   ),
 ];
 
-test('reads at every node return the commit index of the moment (etcd TestReadOnlyOptionSafe)', (t) => {
+test('a read on any node is confirmed with the current commit index (etcd TestReadOnlyOptionSafe)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -42,7 +47,7 @@ test('reads at every node return the commit index of the moment (etcd TestReadOn
   }
 });
 
-test('learners ask, and do not count for the confirmation (etcd TestReadOnlyWithLearner)', (t) => {
+test('a learner can read, but its heartbeat responses do not confirm reads (etcd TestReadOnlyWithLearner)', (t) => {
   const net = new TestNetwork({ voters: ['n1'], learners: ['n2'] });
   net.elect('n1');
   for (let i = 0; i < 10; i += 1) net.propose('n1', `${i}`);
@@ -58,7 +63,7 @@ test('learners ask, and do not count for the confirmation (etcd TestReadOnlyWith
   t.is(node.reads.get(readId), undefined);
 });
 
-test('pitfall 29: a new leader reads only after its own first commit (etcd TestReadOnlyForNewLeader)', (t) => {
+test('pitfall 29: a new leader confirms reads only after it has committed in its term (etcd TestReadOnlyForNewLeader)', (t) => {
   const net = new TestNetwork({ size: 3, each: () => ({ terms: [1, 1] }) });
   net.drop = ({ kind }) => kind === 'append-entries';
   net.tick(10);
@@ -76,7 +81,7 @@ test('pitfall 29: a new leader reads only after its own first commit (etcd TestR
   t.is(head.reads.get(readId), 3);
 });
 
-test('pitfall 29: a single node waits for its own commit too, also after a restart', (t) => {
+test('pitfall 29: a restarted single-node cluster also confirms reads only after its first commit', (t) => {
   const node = follower({ voters: ['n1'], terms: [1, 1] });
   node.isDiskSlow = true;
   node.tick(10);
@@ -90,7 +95,7 @@ test('pitfall 29: a single node waits for its own commit too, also after a resta
   t.is(node.reads.get(readId), 3);
 });
 
-test('pitfall 30: who asks during a round waits for the next (etcd-io/raft#397)', (t) => {
+test('pitfall 30: a read that starts during a heartbeat round waits for the next round (etcd-io/raft#397)', (t) => {
   const node = settled();
   const first = node.read();
   const [round = 0] = roundsOf(node);
@@ -108,7 +113,7 @@ test('pitfall 30: who asks during a round waits for the next (etcd-io/raft#397)'
   t.is(node.reads.get(second), 1);
 });
 
-test('pitfall 30: ids of rounds and attempts are never used twice, restarts included', (t) => {
+test('pitfall 30: the ids of reads and heartbeat rounds are never reused, even after a restart', (t) => {
   const node = settled();
   const seen = new Set<number>();
   for (let i = 0; i < 20; i += 1) {
@@ -132,7 +137,7 @@ test('pitfall 30: ids of rounds and attempts are never used twice, restarts incl
   t.true(ask() > before);
 });
 
-test('pitfall 30: a response to a request that predates a read does not settle that read', (t) => {
+test('pitfall 30: the response to a request that was sent before a read started does not confirm that read', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const first = node.read();
@@ -147,7 +152,7 @@ test('pitfall 30: a response to a request that predates a read does not settle t
   t.is(only(node.sent(), 'read-index').length, 1, 'the second is asked for now');
 });
 
-test('an overdue request is retried with a fresh id, and either response counts', (t) => {
+test('a follower retries an overdue ReadIndex request with a new id, and accepts a response to either', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const first = node.read();
@@ -156,7 +161,7 @@ test('an overdue request is retried with a fresh id, and either response counts'
   const ids = only(node.sent(), 'read-index').map(({ readId }) => readId);
   t.is(new Set(ids).size, 3);
 
-  // The leader is slow: its answers always come after the next repetition.
+  // The leader is slow, so each response arrives after the next retry.
   node.step(readIndexAnswer({ term: 1, readId: ids[0] ?? 0, readIndex: 3 }));
   t.is(node.reads.get(first), 3);
   t.is(node.reads.get(second), undefined);
@@ -165,7 +170,7 @@ test('an overdue request is retried with a fresh id, and either response counts'
   t.is(node.reads.get(second), 4, 'the repetition asked for both');
 });
 
-test('pitfall 30: responses to heartbeats that predate the round confirm nothing', (t) => {
+test('pitfall 30: responses to heartbeats that were sent before a read started do not confirm it', (t) => {
   const node = settled();
   node.tick(2);
   const readId = node.read();
@@ -175,7 +180,7 @@ test('pitfall 30: responses to heartbeats that predate the round confirm nothing
   t.is(node.reads.get(readId), undefined);
 });
 
-test('a lost round is repeated by the next heartbeats', (t) => {
+test('if the heartbeats for a read are lost, the next heartbeats confirm it', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.drop = ({ kind }) => kind === 'heartbeat';
@@ -188,7 +193,7 @@ test('a lost round is repeated by the next heartbeats', (t) => {
   t.is(net.node('n1').reads.get(readId), 1);
 });
 
-test('reads of a leader that steps down end, its own and those of followers (MicroRaft)', (t) => {
+test('a leader that steps down aborts its own reads and rejects those of its followers (MicroRaft)', (t) => {
   const node = settled();
   const own = node.read();
   const waiting = node.read();
@@ -203,7 +208,7 @@ test('reads of a leader that steps down end, its own and those of followers (Mic
   t.is(node.raft.status().readsWaiting, 0);
 });
 
-test('reads end when CheckQuorum makes the leader resign', (t) => {
+test('pending reads are aborted when CheckQuorum makes the leader step down', (t) => {
   const node = settled({ checkQuorum: true });
   const readId = node.read();
 
@@ -212,7 +217,7 @@ test('reads end when CheckQuorum makes the leader resign', (t) => {
   t.true(node.readsAborted.has(readId));
 });
 
-test('a read forwarded to an old leader goes on to the new one (etcd …ReadIndexToOldLeader)', (t) => {
+test('a follower resends a pending read to the new leader when the leader changes (etcd …ReadIndexToOldLeader)', (t) => {
   const node = follower();
   node.step(append({ term: 1, from: 'n2' }));
   const readId = node.read();
@@ -227,7 +232,7 @@ test('a read forwarded to an old leader goes on to the new one (etcd …ReadInde
   t.is(node.reads.get(readId), 1);
 });
 
-test('reads of a follower end when it gives up its leader', (t) => {
+test("a follower's reads are aborted when its election timeout expires", (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const forwarded = node.read();
@@ -250,7 +255,7 @@ test("a learner's reads are aborted when it loses contact with the leader", (t) 
   t.deepEqual(node.raft.readIndex(), { accepted: false, reason: 'no-leader' });
 });
 
-test('a response from the previous term settles no read', (t) => {
+test('a ReadIndex response from an earlier term does not confirm a read', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -262,7 +267,7 @@ test('a response from the previous term settles no read', (t) => {
   t.is(node.reads.get(readId), undefined);
 });
 
-test('a response with a rejection aborts the read', (t) => {
+test('a follower aborts a read if the leader rejects its ReadIndex request', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -273,7 +278,7 @@ test('a response with a rejection aborts the read', (t) => {
   t.true(node.readsAborted.has(readId));
 });
 
-test('reads beyond readsMax are rejected, both at the leader and for followers', (t) => {
+test('once readsMax reads are pending, the leader rejects both its own reads and those of followers', (t) => {
   const node = settled({ readsMax: 2 });
   node.read();
   node.read();
@@ -285,14 +290,14 @@ test('reads beyond readsMax are rejected, both at the leader and for followers',
   t.is(only(node.sent(), 'read-index-response')[0]?.refused, true);
 });
 
-test('a follower that asks again replaces its older request at the leader', (t) => {
+test("a follower's new ReadIndex request replaces its older one at the leader", (t) => {
   const node = leader();
   for (const readId of [1, 2, 3]) node.step(readIndex({ term: 1, readId, from: 'n2' }));
 
   t.is(node.raft.status().readsWaiting, 1);
 });
 
-test('only leaders serve reads: other nodes reject them, even those from an older term', (t) => {
+test('a node that is not the leader rejects ReadIndex requests, even those from an older term', (t) => {
   for (const node of [follower(), candidate(), follower({ hardState: { currentTerm: 5 } })]) {
     node.step(readIndex({ term: 1, readId: 9 }));
     const [answer] = only(node.sent(), 'read-index-response');
@@ -305,7 +310,7 @@ test('without a known leader, a read is rejected immediately', (t) => {
   t.deepEqual(candidate().raft.readIndex(), { accepted: false, reason: 'no-leader' });
 });
 
-test('a thousand reads share a handful of rounds (MicroRaft LinearizableQueryTest)', (t) => {
+test('1,000 concurrent reads share one heartbeat round (MicroRaft LinearizableQueryTest)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   const rounds = new Set<number>();
@@ -322,7 +327,7 @@ test('a thousand reads share a handful of rounds (MicroRaft LinearizableQueryTes
   t.is(rounds.size, 1);
 });
 
-test('reads of a follower share one request', (t) => {
+test('concurrent reads on a follower share one ReadIndex request', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   for (let i = 0; i < 10; i += 1) node.raft.readIndex();
@@ -332,7 +337,7 @@ test('reads of a follower share one request', (t) => {
   t.is(only(node.sent(), 'read-index').length, 1);
 });
 
-test('a cut-off leader never confirms a read, a new one reads what it committed', (t) => {
+test('an isolated leader aborts its read, while the new leader confirms reads at its commit index', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n1');
@@ -349,7 +354,7 @@ test('a cut-off leader never confirms a read, a new one reads what it committed'
   t.is(head.reads.get(fresh), head.raft.commitIndex);
 });
 
-test('a late response to an earlier run with a higher incarnation confirms no read', (t) => {
+test('a late response to a request from before a restart is ignored, even if that run had a higher incarnation number', (t) => {
   const node = follower();
   const ask = (incarnation: number) => {
     node.crash();
@@ -366,7 +371,7 @@ test('a late response to an earlier run with a higher incarnation confirms no re
   t.is(node.reads.get(later.readId), 5);
 });
 
-test('a late heartbeat of an earlier run gives its sender neither a read nor a lease', (t) => {
+test('the response to a delayed heartbeat from an earlier term neither confirms a read nor grants a lease', (t) => {
   const node = settled({ checkQuorum: true });
   const { currentTerm: term } = node.raft;
   const peer = follower();

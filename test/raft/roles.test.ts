@@ -1,5 +1,7 @@
 /**
- * Every kind of message in every role (pitfall 9), and what the core throws.
+ * Tests that the Raft core handles every kind of message in every role, that it throws an
+ * `InvariantError` for impossible input, and the basics of `ready()` and `status()`. A "pitfall" is
+ * a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { InvariantError, type Message, Raft } from '../../src/raft/index.js';
@@ -32,9 +34,7 @@ const roles = {
   leader: () => leader({ term: 2, terms: [1, 1] }),
 };
 
-/**
- * One message of each kind, of the term before, the own and the next; the kinds a role must answer.
- */
+/** Builds one message of each kind, for a given term. */
 const makers = {
   'append-entries': (term: number) => append({ term }),
   'append-entries-response': (term: number) => appended({ term }),
@@ -56,13 +56,13 @@ const isRequest = (kind: string): boolean => !kind.endsWith('-response') && kind
 for (const [role, make] of Object.entries(roles)) {
   for (const [kind, makeMessage] of Object.entries(makers)) {
     for (const term of [1, 2, 3]) {
-      // Two leaders of one term cannot be: the core says so.
+      // A term cannot have two leaders, so the core throws.
       const isImpossible =
         role === 'leader' &&
         term === 2 &&
         ['append-entries', 'install-snapshot', 'heartbeat', 'timeout-now'].includes(kind);
-      const effect = isImpossible ? 'breaks an invariant' : 'is handled';
-      test(`pitfall 9: ${kind} of term ${term} ${effect} by a ${role} of term 2`, (t) => {
+      const effect = isImpossible ? 'throws an InvariantError' : 'is handled';
+      test(`pitfall 9: on a ${role} in term 2, ${kind} with term ${term} ${effect}`, (t) => {
         const node = make();
         t.is(node.raft.role, role as typeof node.raft.role);
 
@@ -88,12 +88,12 @@ for (const [role, make] of Object.entries(roles)) {
 
 function expectedTerm(kind: string, term: number): number {
   if (kind === 'timeout-now' && term >= 2) return term + 1;
-  // A pre-vote moves no term.
+  // A pre-vote does not change the term.
   if (kind === 'pre-vote') return 2;
   return Math.max(2, term);
 }
 
-test('a message to another node, or from itself, is ignored', (t) => {
+test('a node ignores a message that is addressed to another node or comes from itself', (t) => {
   const node = follower();
 
   node.step(append({ term: 5, to: 'n3' }), append({ term: 5, from: 'n1', to: 'n1' }));
@@ -102,7 +102,7 @@ test('a message to another node, or from itself, is ignored', (t) => {
   t.deepEqual(node.sent(), []);
 });
 
-test('entries that do not follow prev break an invariant', (t) => {
+test('entries that do not directly follow prevLogIndex throw an InvariantError', (t) => {
   const message = append({ term: 1, terms: [1, 1] });
   const node = follower();
 
@@ -112,18 +112,18 @@ test('entries that do not follow prev break an invariant', (t) => {
   t.throws(() => node.step({ ...message, entries: [second] }), { instanceOf: InvariantError });
 });
 
-test('entries of a term above that of their message break an invariant', (t) => {
+test('entries with a higher term than their message throw an InvariantError', (t) => {
   t.throws(() => follower().step(append({ term: 1, terms: [2] })), { instanceOf: InvariantError });
 });
 
-test('two leaders of one term break an invariant', (t) => {
+test('AppendEntries from two different leaders in one term throws an InvariantError', (t) => {
   const node = follower();
   node.step(append({ term: 1, from: 'n2' }));
 
   t.throws(() => node.step(append({ term: 1, from: 'n3' })), { instanceOf: InvariantError });
 });
 
-test('what is applied is committed, and what is compacted is applied', (t) => {
+test('applied() throws for an uncommitted or earlier index, and compact() for one that no snapshot covers', (t) => {
   const node = follower();
   node.step(append({ term: 1, terms: [1, 1], leaderCommit: 1 }));
 
@@ -135,7 +135,7 @@ test('what is applied is committed, and what is compacted is applied', (t) => {
   t.notThrows(() => node.raft.compact(1));
 });
 
-test('under CheckQuorum, campaign does nothing while the node is in contact with a leader', (t) => {
+test('with CheckQuorum, campaign() does nothing while the node is in contact with a leader', (t) => {
   const node = follower({ checkQuorum: true });
   node.step(append({ term: 1 }));
 
@@ -149,7 +149,7 @@ test('under CheckQuorum, campaign does nothing while the node is in contact with
   t.is(head.raft.role, 'leader');
 });
 
-test('a batch without anything to do is empty', (t) => {
+test('ready() returns an empty batch when there is nothing to do', (t) => {
   const { raft } = follower();
 
   t.false(raft.hasReady());
@@ -165,7 +165,7 @@ test('a batch without anything to do is empty', (t) => {
   });
 });
 
-test('hasReady is true exactly when a batch is not empty', (t) => {
+test('hasReady() is true exactly when the next batch is not empty', (t) => {
   const node = leader();
   const { raft } = node;
   t.false(raft.hasReady());
@@ -183,7 +183,7 @@ test('hasReady is true exactly when a batch is not empty', (t) => {
   t.true(raft.hasReady());
 });
 
-test('status is plain data', (t) => {
+test('status() returns plain data that survives structuredClone()', (t) => {
   const node = leader({ learners: ['n4'] });
 
   t.deepEqual(structuredClone(node.raft.status()), node.raft.status());

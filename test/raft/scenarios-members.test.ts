@@ -1,4 +1,7 @@
-/** Transcripts of changes of members (§6, and chapter 4 of the dissertation). */
+/**
+ * Tests that membership changes (§6, and chapter 4 of the dissertation) produce the annotated
+ * message transcripts in docs/transcripts/. `harness/scenario.ts` explains how to update them.
+ */
 import { addLearner, carries, promote, remove } from './harness/members.js';
 import { basic, scenario } from './harness/scenario.js';
 

@@ -1,9 +1,12 @@
-/** Transcripts of InstallSnapshot (§7, and chapter 5 of the dissertation). */
+/**
+ * Tests that InstallSnapshot (§7, and chapter 5 of the dissertation) produces the annotated message
+ * transcripts in docs/transcripts/. `harness/scenario.ts` explains how to update them.
+ */
 import type { Conversation } from './harness/conversation.js';
 import { promote, remove } from './harness/members.js';
 import { scenario } from './harness/scenario.js';
 
-/** n3 lacks three entries that only the snapshots of the others still have. */
+/** Leaves n3 without three entries that the other nodes have compacted into snapshots. */
 function leaveBehind(c: Conversation): void {
   const { net } = c;
   c.prepare('n1 is elected, n3 is isolated, a, b and c are committed', () => {

@@ -1,4 +1,7 @@
-/** Transcripts of elections, replication and reads. `harness/scenario.ts` explains how to update them. */
+/**
+ * Tests that elections, replication and reads produce the annotated message transcripts in
+ * docs/transcripts/. `harness/scenario.ts` explains how to update them.
+ */
 import { Conversation } from './harness/conversation.js';
 import { basic, scenario } from './harness/scenario.js';
 
@@ -107,10 +110,10 @@ const figure7: Record<string, number[]> = {
   n7: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
 };
 
-/** Each message has one entry. Otherwise that of term 4 would travel with that of term 2. */
+/** Limits messages to one entry, so that the entries of terms 2 and 4 are sent separately. */
 const figure8 = { ...basic, size: 5, inflightEntriesMax: 1 };
 
-/** Its first campaign is for a term in which the others have voted. */
+/** The node's first campaign is for a term in which the others have already voted. */
 function restartAndCampaignTwice({ net }: Conversation, id: string): void {
   net.node(id).restart();
   net.at(id, (node) => node.campaign());

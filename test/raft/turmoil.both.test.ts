@@ -1,7 +1,8 @@
 /**
- * Random histories on the network of cores. After every delivery `harness/invariants.ts` checks:
- * one leader a term, Log Matching, Leader Completeness, commits present on a majority of disks and
- * never changed, votes and terms and commits and matches that never go back.
+ * Tests the Raft core in randomized runs with network faults, crashes and slow disks. After every
+ * message delivery, `harness/invariants.ts` checks that each term has at most one leader, that Log
+ * Matching and Leader Completeness hold, that committed entries are on a majority of disks and
+ * never change, and that votes, terms, commit indexes and match indexes never regress.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -44,7 +45,7 @@ for (const sizes of [
   [6, 7],
 ]) {
   sized(
-    `loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr) @slow`,
+    `clusters of ${sizes} nodes stay safe and converge despite lost, duplicated and reordered messages, partitions and crashes (tigerbeetle vopr) @slow`,
     (t) => {
       fc.assert(
         fc.property(history(sizes), (options) => {
@@ -57,7 +58,7 @@ for (const sizes of [
   );
 }
 
-sized('a learner takes part and counts for nothing', (t) => {
+sized('a cluster with a learner stays safe and converges under random faults', (t) => {
   fc.assert(
     fc.property(history([3]), (options) => {
       const voters = ['n1', 'n2', 'n3'];
@@ -68,8 +69,8 @@ sized('a learner takes part and counts for nothing', (t) => {
   t.pass();
 });
 
-test('a late response to a deposed leader is not treated as a false claim (seed 1156587455)', (t) => {
-  // The learner's answer of term 3 arrives when the leader of term 5 has replaced the entry.
+test('a late acknowledgement to a deposed leader does not trigger a false invariant violation (seed 1156587455)', (t) => {
+  // The learner's response from term 3 arrives after the leader of term 5 has replaced the entry.
   const options: TurmoilOptions = {
     seed: 1156587455,
     size: 3,
@@ -87,7 +88,7 @@ test('a late response to a deposed leader is not treated as a false claim (seed 
   t.notThrows(() => requireConvergence(runTurmoil(options), 300));
 });
 
-test('late votes may elect a leader of a past term, who lacks what was committed since (§5.4.3)', (t) => {
+test('late votes can elect a leader for a past term, but entries committed since then survive (§5.4.3)', (t) => {
   const net = new TestNetwork({ size: 5, preVote: false });
   net.at('n1', (node) => node.campaign());
   net.deliver();
@@ -107,7 +108,7 @@ test('late votes may elect a leader of a past term, who lacks what was committed
   t.deepEqual(net.node('n1').texts, ['kept']);
 });
 
-test('the same seed gives the same trace, byte for byte @slow', (t) => {
+test('the same seed produces exactly the same trace, and another seed does not @slow', (t) => {
   const options: TurmoilOptions = {
     seed: 88,
     size: 5,
@@ -124,7 +125,7 @@ test('the same seed gives the same trace, byte for byte @slow', (t) => {
   t.not(runTurmoil(options).trace, runTurmoil({ ...options, seed: 89 }).trace);
 });
 
-test('the histories are worth something: commits, reads, many terms @slow', (t) => {
+test('the randomized runs are not trivial: they contain many commits, reads and terms @slow', (t) => {
   let terms = 0;
   let acknowledged = 0;
   let readsServed = 0;
@@ -150,33 +151,36 @@ test('the histories are worth something: commits, reads, many terms @slow', (t) 
   t.true(readsServed > 100, `${readsServed} reads`);
 });
 
-soak('after any faulty run all converge without a write (openraft liveness.rs)', (t) => {
-  for (let seed = 0; seed < 20; seed += 1) {
-    const outcome: Outcome = runTurmoil({
-      seed: 8500 + seed,
-      size: 5,
-      steps: 200,
-      faultRates: { loss: 0.2, duplication: 0.2, reorder: 0.3 },
-      hasSlowDisks: seed % 2 === 1,
-      crash: 0.05,
-      cut: 0.2,
-      transfer: 0.03,
-    });
-    // Detection, an election that may be split once or twice, catching up.
-    requireConvergence(outcome, 100);
-    const { net } = outcome;
-    const head = net.leader;
-    if (head === undefined) return t.fail();
-    net.propose(head.id, 'afterwards');
-    const readId = net.at(head.id, (node) => node.read());
-    net.tick(2);
-    t.is(head.reads.get(readId), head.raft.commitIndex);
-    t.true([...net.nodes.values()].every(({ texts }) => texts.at(-1) === 'afterwards'));
-  }
-});
+soak(
+  'after random faults end, all nodes converge without a new write (openraft liveness.rs)',
+  (t) => {
+    for (let seed = 0; seed < 20; seed += 1) {
+      const outcome: Outcome = runTurmoil({
+        seed: 8500 + seed,
+        size: 5,
+        steps: 200,
+        faultRates: { loss: 0.2, duplication: 0.2, reorder: 0.3 },
+        hasSlowDisks: seed % 2 === 1,
+        crash: 0.05,
+        cut: 0.2,
+        transfer: 0.03,
+      });
+      // Enough time to detect the failure, hold an election with a split vote or two, and catch up.
+      requireConvergence(outcome, 100);
+      const { net } = outcome;
+      const head = net.leader;
+      if (head === undefined) return t.fail();
+      net.propose(head.id, 'afterwards');
+      const readId = net.at(head.id, (node) => node.read());
+      net.tick(2);
+      t.is(head.reads.get(readId), head.raft.commitIndex);
+      t.true([...net.nodes.values()].every(({ texts }) => texts.at(-1) === 'afterwards'));
+    }
+  },
+);
 
 soak(
-  'a connected majority is enough, the others cut off or dead (tigerbeetle random core)',
+  'a connected majority commits writes while the other nodes are isolated or down (tigerbeetle random core)',
   (t) => {
     for (let seed = 0; seed < 20; seed += 1) {
       const { net } = runTurmoil({
@@ -213,7 +217,7 @@ soak(
   },
 );
 
-test('the tail of a deposed leader never appears (MIT raft TestRejoin3B), 20 seeds', (t) => {
+test('the uncommitted entries of a deposed leader are never applied, over 20 seeds (MIT raft TestRejoin3B)', (t) => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { net } = runTurmoil({ seed, size: 3, steps: 20 });
     net.heal();
@@ -234,7 +238,7 @@ test('the tail of a deposed leader never appears (MIT raft TestRejoin3B), 20 see
   }
 });
 
-test('long wrong tails are backed up quickly (MIT raft TestBackup3B)', (t) => {
+test('long suffixes of uncommitted entries are replaced after repeated partitions (MIT raft TestBackup3B)', (t) => {
   const net = runTurmoil({ seed: 29, size: 5, steps: 30 }).net;
   net.heal();
   net.until(() => net.isConverged, 100);

@@ -1,4 +1,8 @@
-/** What a leader does with batches that have several commits. */
+/**
+ * Tests how a leader admits client batches when memory or disk is full, and how it packs batches
+ * into log entries. A "commit" here is an atomic group of commands, and a batch can contain
+ * several.
+ */
 import test from 'ava';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { ResponseReader } from '../../src/protocol/response.js';
@@ -11,7 +15,7 @@ import { apply, del, move, payloadOf, set } from '../protocol/batches.js';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 
-test('with a full memory, a commit that only deletes passes, and no part of one that adds', (t) => {
+test('when memory is full, an atomic write that only deletes is applied, and one that also adds is rejected whole', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
   const usage = { measure() {}, shortageOf: () => shortage.memory };
@@ -32,7 +36,7 @@ test('with a full memory, a commit that only deletes passes, and no part of one 
   t.deepEqual([...machine.entries().keys()], ['a']);
 });
 
-test('on a full disk, a commit that uses reserved space is admitted while the log has space', (t) => {
+test('when the disk is full, an atomic write that may use reserved space is admitted only while the log has space', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
   const reserved = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length, 0] }, ...parts];
@@ -53,7 +57,7 @@ test('on a full disk, a commit that uses reserved space is admitted while the lo
   t.deepEqual([...machine.entries().keys()], ['c', 'f']);
 });
 
-test('a batch that contains a move is the last one in its entry', (t) => {
+test('a batch that contains a move is the last batch in its log entry', (t) => {
   const proposals = new Proposals(2 ** 20);
 
   proposals.add(payloadOf([{ commands: commit(move('a', 'b', 1)) }]), nobody, 0);
@@ -61,7 +65,7 @@ test('a batch that contains a move is the last one in its entry', (t) => {
   t.true(proposals.isFull);
 });
 
-test('a batch that copies stored values is the last one in its entry, and the copies are counted', (t) => {
+test('a batch that copies stored values is the last batch in its log entry, and the copied bytes are counted', (t) => {
   const proposals = new Proposals(2 ** 20);
   const machine = new StateMachine();
   const expire = { kind: 'expire', key: 'a', args: [1_000] };

@@ -1,10 +1,14 @@
-/** At which entries a node computes the digest of its state. */
+/**
+ * Tests the background corruption check, in which each node computes a digest of its state at the
+ * same log index. The digest is computed one piece at a time, so that it delays writes as little as
+ * possible.
+ */
 import test from 'ava';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { DigestCheck } from '../../src/replica/corruption/digest-check.js';
 import { Pace } from '../../src/replica/snapshots/pace.js';
 
-/** The log of a start with two elections: index 3 and 4 are the no-ops of their leaders. */
+/** The terms of a log after two elections. Indexes 3 and 4 are the new leaders' no-ops. */
 const terms = [0, 1, 1, 2, 3];
 const environment = {
   bounds: nodeBounds,
@@ -48,13 +52,13 @@ function reportsOf(present: number[], { pieces }) {
 }
 
 for (const pieces of [0, 5]) {
-  test(`a node that missed the first leader meets the others, with ${pieces} further pieces`, (t) => {
+  test(`a node that missed the first leader's term reports a digest at the same index as the others, with ${pieces} extra pieces`, (t) => {
     t.is(reportsOf([2, 2, 2, 3], { pieces }).at(-1), 4);
     t.deepEqual(reportsOf([3, 3, 3, 3], { pieces }), [4]);
   });
 }
 
-test('writes wait for a check that lets the history grow by more than an eighth of it', (t) => {
+test('writes are paused when they have grown the history by more than an eighth of what the check has read', (t) => {
   const history = { bytesWritten: 0 };
   const pace = new Pace(10);
   let piecesLeft = 8_192;
@@ -75,7 +79,7 @@ test('writes wait for a check that lets the history grow by more than an eighth 
     check.step();
   }
 
-  // It has read 64 MiB.
+  // The check has read 64 MiB.
   t.true(history.bytesWritten <= (8 + 4 + 1) * 2 ** 20, `${history.bytesWritten} bytes`);
 });
 
@@ -124,7 +128,8 @@ function piecesPerTick({
 }
 
 test('a busy node spreads a digest check evenly, and finishes it before writes would have to wait', (t) => {
-  // 128 KiB per tick are about 100,000 writes a second, and take 32 ticks to fill the lead of 4 MiB.
+  // 128 KiB per tick is about 100,000 writes per second, and uses up the 4 MiB allowance in 32
+  // ticks.
   const counts = piecesPerTick({ bytesPerTick: 2 ** 17 });
 
   t.is(counts.length, 28);
@@ -136,14 +141,14 @@ test('under a light load, a digest check finishes within half a second or half a
   t.is(piecesPerTick({ bytesPerTick: 100, intervalMs: 400 }).length, 20);
 });
 
-test('a state that is larger than its estimate delays a check by half a second at most', (t) => {
+test('a state that is larger than estimated delays the end of a check by at most half a second', (t) => {
   const idle = piecesPerTick({ bytesPerTick: 0, entriesPerTick: 0 }).length;
 
   t.true(idle <= 10, 'a node without writes does not spread its check');
   t.true(piecesPerTick({ bytesPerTick: 100, estimate: 0 }).length <= 50 + idle);
 });
 
-test('a check is not spread if a snapshot of a custom machine could cancel it', (t) => {
+test("a check is not spread over time if a custom state machine's snapshot could cancel it", (t) => {
   const machines = new Map([['', {}]]);
   // With a custom machine, a piece has 256 KiB, and these writes pay for 32 of them per tick.
   const load = { bytesPerTick: 2 ** 20, historyShare: 0, estimate: 200 * 32, machines };

@@ -1,6 +1,7 @@
 /**
- * Replicas in one thread under manual time: real links, mailboxes, storage, core and map, but no
- * thread and no clock, so that every conversation can be played step by step.
+ * Provides `Fleet`, a cluster of replicas that runs in one thread with manual time. It uses the
+ * real links, mailboxes, storage, Raft core and state machine, so that tests can drive every
+ * exchange step by step. In one round, each node reads its mailbox, ticks and flushes.
  */
 
 import { allocateLink } from '../../src/actor/mailbox/link.js';
@@ -47,7 +48,7 @@ export interface FleetNode extends Member {
   readonly leaderships: NonNullable<Ready['leadership']>[];
 }
 
-/** What a client got for one request. */
+/** The response that the client received for one request. */
 export type Answer =
   | { readonly kind: 'ok'; readonly index: number; readonly outcomes: readonly number[] }
   | { readonly kind: 'registered'; readonly clientId: number }
@@ -80,7 +81,7 @@ export class Fleet {
   readonly nodes: FleetNode[];
   readonly answers: Map<number, Answer> = new Map();
   readonly hints: ActorId[] = [];
-  /** Ordered pairs `source>destination` whose frames are lost: never carried out of their ring. */
+  /** The links, as `source>destination`, whose frames are not delivered. */
   readonly cut: Set<string> = new Set();
   #clientMailbox: Mailbox;
   readonly #clientLinks = new Map<ActorId, LinkWriter>();
@@ -88,7 +89,7 @@ export class Fleet {
   readonly #fragments = new Map<number, Buffer>();
   #nextRequest = 1;
   #nowMs = 0;
-  /** The run of the nodes that start from now on. */
+  /** The run id for nodes that start from now on. A new id simulates reopening the cluster. */
   run = 'fleet';
 
   constructor(options: FleetOptions = {}) {
@@ -163,7 +164,7 @@ export class Fleet {
     this.#clientMailbox.release();
   }
 
-  /** Rounds until the condition holds; throws when it does not within `roundsMax`. */
+  /** Runs rounds until the condition holds. Throws after `roundsMax` rounds. */
   until(
     isMet: () => boolean,
     { roundsMax = 1000, ticks = 1 }: { roundsMax?: number; ticks?: number } = {},
@@ -212,7 +213,7 @@ export class Fleet {
     this.#boot(node);
   }
 
-  /** The client goes, and another one gets its number. */
+  /** Disconnects the client, and connects a new one with the same actor number. */
   replaceClient(): void {
     this.space.setIncarnation(clientActor, this.space.incarnation(clientActor) + 1);
     this.#clientMailbox = new Mailbox(this.space, clientActor);
@@ -224,7 +225,7 @@ export class Fleet {
     }
   }
 
-  /** Sends a batch to a node; the request id under which its answer will come. */
+  /** Sends a batch to a node, and returns the request id for looking up its response. */
   write(id: string, fill: (batch: BatchWriter) => void, stamp: Partial<Stamp> = {}): number {
     const { clientId = 0, firstSerial = 0, requestId = this.#nextRequest++ } = stamp;
     const bytes = Buffer.alloc(this.#options.entryBytesMax);
@@ -239,7 +240,7 @@ export class Fleet {
     return this.send(id, clientFrame.write, bytes.subarray(0, end), requestId);
   }
 
-  /** Sends any bytes as the body of a frame, as a client of another make might. */
+  /** Sends arbitrary bytes as a frame body, as a faulty client might. */
   send(
     id: string,
     kind: number,
@@ -270,7 +271,7 @@ export class Fleet {
     return requestId;
   }
 
-  /** Rounds until the request is answered. */
+  /** Runs rounds until the request has a response, and returns that response. */
   answer(requestId: number, roundsMax = 1000): Answer {
     this.until(() => this.answers.has(requestId), { roundsMax });
     return this.answers.get(requestId) as Answer;
@@ -394,7 +395,7 @@ export class Fleet {
 interface Stamp {
   readonly clientId: number;
   readonly firstSerial: number;
-  /** The id of an earlier request if the network made this copy of it. */
+  /** The id of an earlier request, to simulate a duplicate of it. */
   readonly requestId: number;
 }
 

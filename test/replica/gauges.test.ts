@@ -1,10 +1,14 @@
+/**
+ * Tests `GaugeBoard`, which publishes a node's status (role, term, indexes and counters) in shared
+ * memory.
+ */
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../../src/replica/gauges.js';
 
 const members = createMemberTable(['n1', 'n2'].map((id, at) => ({ id, actor: at + 1 })));
 
-test('each gauge is read as it was written', (t) => {
+test('every gauge is read back as it was written', (t) => {
   const board = new GaugeBoard(allocateGauges(), members);
   const numbered = Object.keys(board.read() ?? {}).map((name, at) => [name, at + 1]);
   const names = { role: 'candidate', leaderId: 'n1', votedFor: 'n2' };
@@ -15,7 +19,7 @@ test('each gauge is read as it was written', (t) => {
   t.deepEqual(board.read(), gauges);
 });
 
-test('while a write stands still, and after its writer has died, the one before is read', (t) => {
+test('readers see the previous values while a write is in progress, and after the writer dies mid-write', (t) => {
   const memory = allocateGauges();
   const boardOf = (): GaugeBoard => new GaugeBoard(memory, members);
   const leading: Gauges = { ...(boardOf().read() as Gauges), role: 'leader', currentTerm: 1 };

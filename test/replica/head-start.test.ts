@@ -1,4 +1,7 @@
-/** Which nodes replay their log at once after a start. */
+/**
+ * Tests that after a restart, a follower with a long log briefly delays replaying it, so that the
+ * new leader can replay its own log first.
+ */
 import test from 'ava';
 import { Applier } from '../../src/replica/applier.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
@@ -7,7 +10,9 @@ import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
 import { makeEntry } from '../storage/model.js';
 
-/** What a node applies that started in term 1, with so many committed entries on its disk. */
+/**
+ * Returns the last index applied by a node that started in term 1 with `entries` committed entries.
+ */
 function appliedBy(entries: number, state: object): number {
   const memory = openMemoryStorage(createMemory({}));
   memory.saveHardState({ currentTerm: 1 });
@@ -27,12 +32,12 @@ function appliedBy(entries: number, state: object): number {
   return applier.lastApplied;
 }
 
-test('a follower lets a new leader replay a long log first, for a limited time', (t) => {
+test('a follower of a new leader waits 40 ticks before it replays a long log', (t) => {
   t.is(appliedBy(300, { ticks: 39 }), 0);
   t.is(appliedBy(300, { ticks: 40 }), 300);
 });
 
-test('a leader, a follower of the same leader as before, and a short log do not wait', (t) => {
+test('replay starts immediately on a leader, on a follower whose term is unchanged, and for a short log', (t) => {
   t.is(appliedBy(300, { role: 'leader' }), 300);
   t.is(appliedBy(300, { currentTerm: 1 }), 300);
   t.is(appliedBy(200, {}), 200);

@@ -1,7 +1,11 @@
+/**
+ * Tests that a response never reaches the wrong incarnation of its requester. An incarnation is one
+ * lifetime of a node or client, and a new one reuses the same address.
+ */
 import test from 'ava';
 import { Fleet, type FleetNode } from './fleet.js';
 
-/** A leader that cannot commit, and a follower whose forwarded write waits with it. */
+/** Creates a leader that cannot commit, with a pending write that a follower has forwarded. */
 function inDoubt(): { fleet: Fleet; leader: FleetNode; follower: FleetNode } {
   const fleet = new Fleet();
   const leader = fleet.elect();
@@ -13,11 +17,11 @@ function inDoubt(): { fleet: Fleet; leader: FleetNode; follower: FleetNode } {
   return { fleet, leader, follower };
 }
 
-test('a node does not get the response to a request that it forwarded in an earlier incarnation', (t) => {
+test('a restarted follower does not mistake the response to a write it forwarded earlier for that of a new write', (t) => {
   const { fleet, leader, follower } = inDoubt();
   const before = leader.raft.lastLogIndex;
 
-  // It comes back and forwards again, under the same number, before the first write is committed.
+  // The follower restarts and reuses the request id before the first write is committed.
   fleet.crash(follower.id);
   fleet.restart(follower.id);
   fleet.cut.clear();
@@ -30,12 +34,12 @@ test('a node does not get the response to a request that it forwarded in an earl
   t.is(answer.kind === 'ok' && answer.index, before + 1);
 });
 
-test('a client does not get the response to a request from its predecessor', (t) => {
+test('a new client does not receive the response to a request from an earlier client with the same address', (t) => {
   const { fleet, leader } = inDoubt();
   const early = fleet.set(leader.id, 'early', 1);
   fleet.until(() => leader.replica.gauges.entriesProposed === 2);
 
-  // Its number is given to another client before the write is committed.
+  // A new client gets the same actor number before the write is committed.
   fleet.replaceClient();
   fleet.cut.clear();
   fleet.until(() => leader.replica.gauges.pending === 0);

@@ -1,7 +1,8 @@
+/** Tests how often a node reminds its clients which node is the leader. */
 import test from 'ava';
 import { LeaderHints } from '../../src/replica/leader-hint.js';
 
-test('a node reminds a client of the leader at most every 50 ticks, and only its own clients', (t) => {
+test('a node reminds a client of the leader at most every 50 ticks, and only if it has notified that client before', (t) => {
   const sent: number[] = [];
   let ticks = 0;
   const replies = { send: () => sent.push(ticks) };

@@ -1,3 +1,7 @@
+/**
+ * Tests when the leader revokes a lease that belongs to a client, depending on whether it knows
+ * that the client is connected.
+ */
 import test from 'ava';
 import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { op } from '../../src/protocol/command.js';
@@ -11,7 +15,7 @@ const actor = 7;
 const owner = ownerName('run', actor, 2);
 const noticeTicks = 100;
 
-/** A leader with the first lease of the second incarnation of a client. */
+/** Creates a leader's state with one lease, which belongs to a client's second incarnation. */
 function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: number) => string[] } {
   const machine = new StateMachine();
   const lease = { kind: 'lease', key: owner, args: [10_000] } as const;
@@ -37,7 +41,7 @@ function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: numbe
   return { expiry, revoked };
 }
 
-test('a lease survives if the leader learns of its client after it learns of the lease', (t) => {
+test('a lease is kept if the leader learns that its client is connected only after it sees the lease', (t) => {
   const { expiry, revoked } = open();
   expiry.handleClientConnected(actor, 1);
   expiry.handleClientDisconnected(actor);
@@ -49,7 +53,7 @@ test('a lease survives if the leader learns of its client after it learns of the
   t.is(expiry.dueTicks(noticeTicks), Number.POSITIVE_INFINITY);
 });
 
-test('a lease is revoked as soon as its client has left', (t) => {
+test('a lease is revoked as soon as its client disconnects', (t) => {
   const { expiry, revoked } = open();
   expiry.handleClientConnected(actor, 2);
   t.deepEqual(revoked(0), []);
@@ -59,7 +63,7 @@ test('a lease is revoked as soon as its client has left', (t) => {
   t.deepEqual(revoked(1), [owner]);
 });
 
-test('a lease is revoked if the leader never learns of its client', (t) => {
+test('a lease is revoked after 100 ticks if the leader never learns that its client is connected', (t) => {
   const { expiry, revoked } = open();
   t.deepEqual(revoked(0), []);
 

@@ -1,4 +1,7 @@
-/** What a leader does for the leases of its store. */
+/**
+ * Tests how a leader expires keys that have a TTL, and revokes the leases of client threads that
+ * have exited. A run is the time from opening a cluster to closing it.
+ */
 import test from 'ava';
 import type { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
@@ -6,10 +9,10 @@ import { clientFrame, ownerName } from '../../src/protocol/frames.js';
 import { finish } from '../../src/state-machine/work.js';
 import { clientActor, Fleet, type FleetNode } from './fleet.js';
 
-/** A tick of the fleet is a ms. */
+/** In these tests, one tick is 1 ms. */
 const ttlMs = 50;
 
-/** Rounds until the keys are gone on all nodes. Nobody writes meanwhile. */
+/** Returns the number of rounds until the keys are gone from all nodes, without any writes. */
 function roundsUntilEmpty(fleet: Fleet): number {
   let rounds = 0;
   fleet.until(() => {
@@ -19,7 +22,7 @@ function roundsUntilEmpty(fleet: Fleet): number {
   return rounds;
 }
 
-/** Opens a lease for a thread, and sets a key that ends with it. */
+/** Grants a lease to a thread, and sets a key that is attached to it. */
 function setFor(fleet: Fleet, { id }: FleetNode, owner: string): void {
   fleet.answer(
     fleet.write(id, (batch) => {
@@ -29,7 +32,7 @@ function setFor(fleet: Fleet, { id }: FleetNode, owner: string): void {
   );
 }
 
-test('a key with a time is deleted on every node, even if nobody writes any more', (t) => {
+test('a key with a TTL is deleted on every node, even if there are no further writes', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
@@ -40,7 +43,7 @@ test('a key with a time is deleted on every node, even if nobody writes any more
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a key keeps its deadline when its leader fails', (t) => {
+test('a key keeps its expiry time when the leader crashes', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, 2 * ttlMs])));
@@ -72,7 +75,7 @@ function reopen(fleet: Fleet, closedMs: number): FleetNode {
 }
 
 for (const role of ['leader', 'follower']) {
-  test(`the first read at a ${role} after reopening finds no key that expired while it was closed`, (t) => {
+  test(`after the cluster is reopened, the first read on a ${role} does not return a key that expired while it was closed`, (t) => {
     const fleet = new Fleet();
     const { id } = fleet.elect();
     fleet.answer(
@@ -106,12 +109,12 @@ test("a thread's lease lasts as long as the thread, and is revoked when the thre
   t.true(rounds < 15, `${rounds}`);
 });
 
-test("a thread's lease is revoked even if the log was accepting nothing when the thread exited", (t) => {
+test("a thread's lease is revoked even if the thread exits while a leadership transfer blocks writes", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const [other] = fleet.nodes.filter((node) => node !== leader);
   setFor(fleet, leader, ownerName('fleet', clientActor, 1));
-  // A leader that hands over to a node that is down leads on after a while.
+  // A transfer to a node that is down blocks writes until it times out.
   fleet.crash(`${other?.id}`);
   t.true(leader.raft.transferLeadership(`${other?.id}`).accepted);
 
@@ -121,7 +124,7 @@ test("a thread's lease is revoked even if the log was accepting nothing when the
   t.is(fleet.leader, leader);
 });
 
-test('a thread may leave thousands of leases @slow', (t) => {
+test('when a thread with 2,500 leases exits, all are revoked and the leader then stops appending entries @slow', (t) => {
   const fleet = new Fleet({ entryBytesMax: 2 ** 18 });
   const leader = fleet.elect();
   const owner = ownerName('fleet', clientActor, 1);
@@ -141,7 +144,7 @@ test('a thread may leave thousands of leases @slow', (t) => {
   t.is(leader.replica.gauges.lastLogIndex, lastLogIndex, 'the leader has nothing left to say');
 });
 
-test('a thread from an earlier run cannot come back, so its lease expires after its TTL', (t) => {
+test('after the cluster is reopened, the lease of a thread from the earlier run expires after its TTL', (t) => {
   const fleet = new Fleet();
   setFor(fleet, fleet.elect(), ownerName('fleet', clientActor, 1));
 
@@ -151,7 +154,7 @@ test('a thread from an earlier run cannot come back, so its lease expires after 
   t.true(roundsUntilEmpty(fleet) < ttlMs);
 });
 
-test('a hold that arrives after the end of its client keeps nothing', (t) => {
+test('a request to retain old revisions is ignored if it arrives after its client has disconnected', (t) => {
   const fleet = new Fleet();
   const { id, replica } = fleet.elect();
   const hold = (serial: number): void => {
@@ -168,7 +171,7 @@ test('a hold that arrives after the end of its client keeps nothing', (t) => {
   t.is(replica.watches.size, 0);
 });
 
-test('many deadlines are listed in pieces @slow', (t) => {
+test('timesLeft() returns the remaining TTLs of many keys in chunks of 2,000 @slow', (t) => {
   const fleet = new Fleet();
   const { id, machine } = fleet.elect();
   for (let first = 0; first < 4_500; first += 500) {

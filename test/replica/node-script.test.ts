@@ -1,3 +1,7 @@
+/**
+ * Tests the V8 bytecode cache for the script that node threads run. The cache speeds up startup,
+ * and must be ignored if it is invalid or untrusted.
+ */
 import { execFile } from 'node:child_process';
 import { chmodSync, chownSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,15 +22,15 @@ const changes: Record<string, (paths: { script: string; bytecode: string }) => v
     'writable by its group': ({ bytecode }) => chmodSync(bytecode, 0o664),
     'writable by everybody': ({ bytecode }) => chmodSync(bytecode, 0o646),
   }),
-  // Only root can give a file away.
+  // Only root can change a file's owner.
   ...(process.geteuid?.() === 0 && {
     'owned by another user': ({ bytecode }) => chownSync(bytecode, 12_345, 0),
   }),
-  'of another script with the same length': ({ script }) => writeFileSync(script, '2 + 1'),
+  'for another script of the same length': ({ script }) => writeFileSync(script, '2 + 1'),
 };
 
 for (const [what, change] of Object.entries(changes)) {
-  test(`a script runs without bytecode that is ${what}`, (t) => {
+  test(`the script still runs, without using the bytecode file, if that file is ${what}`, (t) => {
     const script = join(directoryOf(t), 'script.js');
     writeFileSync(script, '1 + 2', { mode: 0o644 });
     change({ script, bytecode: writeBytecode(script) });
@@ -38,7 +42,7 @@ for (const [what, change] of Object.entries(changes)) {
   });
 }
 
-test('bytecode may be writable by those who can also change the script', (t) => {
+test('a world-writable bytecode file is used if the script itself is world-writable too', (t) => {
   const script = join(directoryOf(t), 'script.js');
   writeFileSync(script, '1 + 2');
   for (const path of [script, writeBytecode(script)]) chmodSync(path, 0o666);
@@ -70,7 +74,7 @@ async function printedBy(statements: string, script = '', env = {}): Promise<str
   return (await run(process.execPath, words, { env, timeout: 60_000 })).stdout;
 }
 
-test('threads share one compilation for as long as the script is unchanged @slow', async (t) => {
+test('threads share one compilation of a script until the script changes @slow', async (t) => {
   const folder = directoryOf(t);
   const script = join(folder, 'script.js');
   writeFileSync(script, '1 + 2');
@@ -86,7 +90,7 @@ test('threads share one compilation for as long as the script is unchanged @slow
   t.deepEqual(readdirSync(folder), ['script.js']);
 });
 
-test('a script that does not compile fails in its thread, and not in the caller @slow', async (t) => {
+test('a syntax error in the script is thrown in the worker thread, not in the thread that started it @slow', async (t) => {
   const script = join(directoryOf(t), 'script.js');
   writeFileSync(script, '1 +');
 
@@ -96,7 +100,7 @@ test('a script that does not compile fails in its thread, and not in the caller 
   );
 });
 
-test('a cluster shares the bytecode of its nodes, unless BALSA_NO_BYTECODE is set @slow', async (t) => {
+test('a cluster shares bytecode among its nodes, unless BALSA_NO_BYTECODE is set @slow', async (t) => {
   const statements = `const { createCluster } = await import(${quoted('src/index.js')});
     const cluster = await createCluster({ size: 1 });
     console.log(String(await cluster.increment('k')), String(openScript().cachedDataRejected));
@@ -106,8 +110,8 @@ test('a cluster shares the bytecode of its nodes, unless BALSA_NO_BYTECODE is se
   t.is(await printedBy(statements, '', { BALSA_NO_BYTECODE: '1' }), '1 undefined\n');
 });
 
-test('a cluster in memory starts without loading zlib or perf_hooks @slow', async (t) => {
-  // With `threads: 0`, the list has the modules of the nodes, too.
+test('an in-memory cluster starts without loading zlib or perf_hooks @slow', async (t) => {
+  // With `threads: 0`, the list also includes the modules that the nodes load.
   const statements = `const { createCluster } = await import(${quoted('src/index.js')});
     const cluster = await createCluster({ threads: 0 });
     await cluster.set('k', 1);
@@ -117,7 +121,7 @@ test('a cluster in memory starts without loading zlib or perf_hooks @slow', asyn
   t.is(await printedBy(statements), '\n');
 });
 
-test('BALSA_NO_BYTECODE leaves good bytecode unused', async (t) => {
+test('a valid bytecode file is ignored if BALSA_NO_BYTECODE is set', async (t) => {
   const script = join(directoryOf(t), 'script.js');
   writeFileSync(script, '1 + 2');
   const program = `const nodeScript = await import(${quoted('src/replica/node/node-script.js')});
@@ -132,7 +136,7 @@ test('BALSA_NO_BYTECODE leaves good bytecode unused', async (t) => {
 });
 
 for (const flag of ['--import=node:os', '--no-opt']) {
-  test(`a node starts in a program that is a text and has ${flag} @slow`, async (t) => {
+  test(`a cluster starts in a program that is run with node -e and ${flag} @slow`, async (t) => {
     const program = `const { createCluster } = await import(${quoted('src/index.js')});
       const cluster = await createCluster({ size: 1 });
       console.log(String(await cluster.increment('k')));

@@ -1,3 +1,9 @@
+/**
+ * Tests a replica's main paths: writes, forwarding, reads, restarts and log trimming. The nodes run
+ * in one thread with manual time (see fleet.ts). In each loop iteration, a node drains its mailbox
+ * and then flushes its output. The response 'in-doubt' means that a write's outcome is unknown. A
+ * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { op } from '../../src/protocol/command.js';
 import { noActor } from '../../src/protocol/frames.js';
@@ -24,7 +30,7 @@ test('a leader commits a write, applies it everywhere and responds to the client
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a leader sends an entry before it stores it, and may end in between (§10.2.1)', (t) => {
+test('a leader sends an entry before it stores it, and the entry survives if it crashes in between (§10.2.1)', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -45,7 +51,7 @@ test('a leader sends an entry before it stores it, and may end in between (§10.
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test("a follower acknowledges before a tick's maintenance, and needs no further loop iteration", (t) => {
+test('a follower sends its acknowledgement before it runs storage maintenance, in the same loop iteration', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const { storage, replica, links } = follower(fleet);
@@ -67,7 +73,7 @@ test("a follower acknowledges before a tick's maintenance, and needs no further 
   t.true(replica.dueTicks > 1);
 });
 
-test('a follower whose sync outlasts the loop iteration of a tick repeats its maintenance', (t) => {
+test('a follower whose sync is still pending after a tick wakes up again at the next tick', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const { storage, replica, raft } = follower(fleet);
@@ -83,7 +89,7 @@ test('a follower whose sync outlasts the loop iteration of a tick repeats its ma
   t.true(replica.dueTicks > 1);
 });
 
-test('a read at a follower whose acknowledgement is late waits for no tick', (t) => {
+test('a read on a follower is served without waiting for a tick, even if its own sync is still pending', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const late = follower(fleet);
@@ -105,7 +111,7 @@ test('the response to a forwarded write wakes its follower, even the slower one'
 
   for (const { id, actor } of fleet.nodes.filter((node) => node !== leader)) {
     const request = fleet.set(id, 'a', 1);
-    // The client has rung, too.
+    // Discard the wakeup that the client's request caused.
     fleet.space.takeReasons(actor);
     fleet.until(() => fleet.answers.has(request), { ticks: 0 });
 
@@ -113,7 +119,7 @@ test('the response to a forwarded write wakes its follower, even the slower one'
   }
 });
 
-test('a short write does not ask whether a checkpoint is due, and the next tick does', (t) => {
+test('whether a checkpoint is due is checked on the next tick, not after every small write', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -154,7 +160,7 @@ test('the batches from one mailbox drain become one entry, and each gets its own
   t.is(leader.replica.gauges.commandsApplied, 4);
 });
 
-test('a drain that finds much becomes several entries, and no payload overwrites another', (t) => {
+test('large writes from one mailbox drain are split into several entries, and all values stay intact', (t) => {
   const fleet = new Fleet({ entryBytesMax: 2 ** 20, logBytesMax: 2 ** 25 });
   const leader = fleet.elect();
   const kibis = [200, 100, 200, 150];
@@ -163,7 +169,7 @@ test('a drain that finds much becomes several entries, and no payload overwrites
     fleet.set(leader.id, `k${at}`, `${at}`.repeat(kibi << 10)),
   );
 
-  // An entry takes no more when it has 256 KiB: the third write begins the second one.
+  // An entry is closed once it reaches 256 KiB, so the third write starts a second entry.
   const indexes = requests.map((request) => {
     const answer = fleet.answer(request);
     return answer.kind === 'ok' ? answer.index : 0;
@@ -179,7 +185,7 @@ test('a drain that finds much becomes several entries, and no payload overwrites
   }
 });
 
-test('a drain that finds more than one entry may hold is stored in between', (t) => {
+test('writes from one mailbox drain that together exceed entryBytesMax are all committed', (t) => {
   const fleet = new Fleet({ entryBytesMax: 2 ** 19, logBytesMax: 2 ** 25 });
   const leader = fleet.elect();
 
@@ -192,7 +198,7 @@ test('a drain that finds more than one entry may hold is stored in between', (t)
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('what was proposed in a drain that deposes the leader is in doubt, and not done', (t) => {
+test('writes that arrive in the same mailbox drain that deposes the leader fail and are not applied', (t) => {
   const fleet = new Fleet({ entryBytesMax: 2 ** 20, logBytesMax: 2 ** 25 });
   const leader = fleet.elect();
   const others = fleet.nodes.filter((node) => node !== leader);
@@ -219,7 +225,7 @@ test('what was proposed in a drain that deposes the leader is in doubt, and not 
   t.is(leader.machine.size, 0);
 });
 
-test('a follower forwards a write, and responds to it itself (etcd TestProposalByProxy)', (t) => {
+test('a follower forwards a write to the leader, and relays the response (etcd TestProposalByProxy)', (t) => {
   const fleet = new Fleet();
   fleet.elect();
   const node = follower(fleet);
@@ -229,7 +235,7 @@ test('a follower forwards a write, and responds to it itself (etcd TestProposalB
   t.is(node.replica.gauges.pending, 0);
 });
 
-test('a node that knows no leader rejects a request immediately, and reports that there is none', (t) => {
+test('a node that knows of no leader rejects a write immediately with no-leader', (t) => {
   const fleet = new Fleet();
 
   const answer = fleet.answer(fleet.set('n1', 'a', 1), 2);
@@ -259,7 +265,7 @@ test('clients are notified of the leader, and again whenever it changes', (t) =>
   t.not(fleet.leader, leader);
 });
 
-test('pitfall 35: a leader that loses leadership responds "in doubt", never ok', (t) => {
+test('pitfall 35: a leader that is deposed with a pending write responds with in-doubt, never with ok', (t) => {
   const fleet = new Fleet();
   const old = fleet.elect();
   fleet.isolate(old.id);
@@ -278,10 +284,10 @@ test('pitfall 35: a leader that loses leadership responds "in doubt", never ok',
 });
 
 for (const { patienceTicks, cause } of [
-  { patienceTicks: 1e6, cause: 'another leader' },
-  { patienceTicks: 5, cause: 'no word for too long' },
+  { patienceTicks: 1e6, cause: 'the leader changes' },
+  { patienceTicks: 5, cause: 'the leader does not respond in time' },
 ]) {
-  test(`pitfall 36: a forwarded write is in doubt at the follower, not lost: ${cause}`, (t) => {
+  test(`pitfall 36: a follower responds to a forwarded write with in-doubt when ${cause}`, (t) => {
     const fleet = new Fleet({ patienceTicks });
     const leader = fleet.elect();
     const node = follower(fleet);
@@ -291,11 +297,11 @@ for (const { patienceTicks, cause } of [
 
     t.is(answer.kind === 'refused' && answer.reason, 'in-doubt');
     t.is(node.replica.gauges.pending, 0);
-    t.is(node.raft.leaderId === leader.id, cause !== 'another leader');
+    t.is(node.raft.leaderId === leader.id, cause !== 'the leader changes');
   });
 }
 
-test('pitfall 32: every node, and every incarnation of it, has its own random timeouts @slow', (t) => {
+test('pitfall 32: election timeouts are randomized separately for each node and each restart @slow', (t) => {
   const roundsToCampaign = (fleet: Fleet, { id, replica }: FleetNode): number => {
     let rounds = 0;
     fleet.isolate(id);
@@ -341,7 +347,7 @@ test('pitfall 33: a retried write is applied once, and gets the original respons
 });
 
 for (const role of ['leader', 'follower'] as const) {
-  test(`a ${role} serves a linearizable read at its own state (etcd TestReadOnlyOptionSafe)`, (t) => {
+  test(`a linearizable read on a ${role} is served locally and sees the latest write (etcd TestReadOnlyOptionSafe)`, (t) => {
     const fleet = new Fleet();
     const leader = fleet.elect();
     const node = role === 'leader' ? leader : follower(fleet);
@@ -355,7 +361,7 @@ for (const role of ['leader', 'follower'] as const) {
   });
 }
 
-test('a read at a node without a quorum is explicitly rejected, and can be retried', (t) => {
+test('an isolated leader rejects a linearizable read, but still serves a stale read', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -385,7 +391,7 @@ test('a lease read is served immediately while the lease is valid, and waits oth
   t.false(fleet.answers.get(request)?.kind === 'values');
 });
 
-test('a response that is larger than a frame arrives in pieces', (t) => {
+test('a response that is larger than a frame is delivered in several parts', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const keys = Array.from({ length: 4 }, (_, at) => `k${at}`);
@@ -399,12 +405,12 @@ test('a response that is larger than a frame arrives in pieces', (t) => {
   );
 });
 
-test('a full ring holds responses back, in order, until the client reads', (t) => {
+test("responses that do not fit in the client's ring buffer are all delivered as the client reads", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'big', 'x'.repeat(60_000)));
 
-  // 40 answers of 60 kB do not fit into the client's ring of 1 MiB.
+  // 40 responses of 60 kB do not fit in the client's 1 MiB ring buffer.
   const requests = Array.from({ length: 40 }, () => fleet.get(leader.id, ['big']));
   for (const request of requests) {
     const answer = fleet.answer(request);
@@ -413,7 +419,7 @@ test('a full ring holds responses back, in order, until the client reads', (t) =
   t.is(leader.replica.gauges.pending, 0);
 });
 
-test('the log is trimmed to what is saved here and held everywhere @slow', (t) => {
+test('every node trims the log entries that it has in a snapshot and that all nodes have received @slow', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   const leader = fleet.elect();
   const value = 'x'.repeat(1000);
@@ -428,7 +434,7 @@ test('the log is trimmed to what is saved here and held everywhere @slow', (t) =
   }
 });
 
-test('a member that is away keeps the log of the others, and catches up from it @slow', (t) => {
+test('the leader keeps its log for a follower that is down, and trims it once that follower has caught up @slow', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   const leader = fleet.elect();
   const away = follower(fleet);
@@ -443,7 +449,7 @@ test('a member that is away keeps the log of the others, and catches up from it 
   t.true(leader.replica.gauges.firstLogIndex > 150);
 });
 
-test('a node that restarts has its state from snapshot and log, each command applied once @slow', (t) => {
+test('restarted nodes recover their state from the snapshot and the log, and apply each command once @slow', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   fleet.elect();
   const clientId = register(fleet, 'n1');

@@ -1,10 +1,13 @@
-/** A timeline names the revision of a past moment, and never a later one. */
+/**
+ * Tests `RevisionTimeline`, a ring buffer that maps a past time to the store's revision at that
+ * time. It must never return a later revision.
+ */
 import test from 'ava';
 import { allocateTimeline, RevisionTimeline } from '../../src/replica/node/revision-timeline.js';
 
-test('the revision of a moment has what the turns before it have applied', (t) => {
+test('revisionAt() includes the changes of every loop iteration that had started by that time', (t) => {
   const timeline = new RevisionTimeline(allocateTimeline());
-  // The turns at 20 and 30 apply something. The one at 10 does not.
+  // The iterations at 20 and 30 ms apply changes, but the one at 10 ms does not.
   for (const [nowMs, revision] of [
     [10, 1],
     [20, 1],
@@ -18,7 +21,7 @@ test('the revision of a moment has what the turns before it have applied', (t) =
   t.deepEqual(found, [0, 5, 5, 9, 9, 12]);
 });
 
-test('a timeline that has gone round knows its last moments, and guesses no others @slow', (t) => {
+test('after the ring buffer wraps around, revisionAt() is exact for recent times and returns 0 for older ones @slow', (t) => {
   const timeline = new RevisionTimeline(allocateTimeline());
   for (let turn = 1; turn <= 20_000; turn += 1) {
     timeline.record(turn, turn);

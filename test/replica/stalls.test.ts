@@ -1,4 +1,7 @@
-/** A thread can stall after it has read its clock and before it reads its mail. */
+/**
+ * Tests that TTLs, leases and election timers stay correct when a node's thread stalls after it has
+ * read the clock, but before it reads its mailbox.
+ */
 import test from 'ava';
 import { Timekeeper } from '../../src/replica/node/timekeeper.js';
 import { Fleet, type FleetNode } from './fleet.js';
@@ -6,7 +9,7 @@ import { Fleet, type FleetNode } from './fleet.js';
 /** In these tests, one tick is 1 ms. */
 const stallMs = 30;
 
-/** Runs two turns of a node. The first one stalls before it reads its mail. */
+/** Runs two loop iterations of a node. The first one stalls before it reads the mailbox. */
 function stall({ space, members }: Fleet, self: FleetNode): void {
   const { mailbox, replica } = self;
   let nowMs = 0;
@@ -20,7 +23,7 @@ function stall({ space, members }: Fleet, self: FleetNode): void {
 }
 
 for (const size of [1, 3]) {
-  test(`a key gets its full ttlMs if the leader stalls before the write: size ${size}`, (t) => {
+  test(`in a cluster of ${size}, a key gets its full ttlMs even if the leader stalls just before the write`, (t) => {
     const fleet = new Fleet({ size });
     const leader = fleet.elect();
     const ttlMs = 50;
@@ -49,7 +52,7 @@ test('a leader does not serve reads from a lease that expired during a stall', (
   t.is(leader.replica.gauges.readsServed, 1, 'only the first read is served');
 });
 
-test('a follower that stalls before an append still waits its full election timeout', (t) => {
+test('a follower that stalls just before it receives AppendEntries still waits its full election timeout', (t) => {
   // The lease of the leader relies on this wait.
   const ticksUntilCampaign = (isStalling: boolean): number => {
     const fleet = new Fleet();
@@ -70,7 +73,7 @@ test('a follower that stalls before an append still waits its full election time
   t.is(ticksUntilCampaign(true), ticksUntilCampaign(false));
 });
 
-test('many stalls in one turn do not depose the leader', (t) => {
+test('many stalls within one loop iteration do not depose the leader', (t) => {
   const fleet = new Fleet();
   const { id, mailbox, replica, raft } = fleet.elect();
   fleet.answer(fleet.set(id, 'k', 0));

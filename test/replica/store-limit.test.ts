@@ -1,4 +1,7 @@
-/** What counts against a limit that follows the memory of the process. */
+/**
+ * Tests which data counts toward the store's size limit when that limit is derived from the
+ * available memory. The floor is the size that the store may always reach.
+ */
 import test from 'ava';
 import { StoreLimit } from '../../src/replica/store-limit.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
@@ -36,12 +39,12 @@ function quotaWith(sizes): number[] {
   return [quota.bytesMax / mebi, quota.bytesMin / mebi];
 }
 
-test('a store above its floor leaves space for a custom state machine, which is not always measured', (t) => {
+test('a store above its floor leaves space for a custom state machine, whose size is not always known', (t) => {
   t.is(limitWith({ keysBytes: 1 }).fullBytes, 22 * mebi);
   t.is(limitWith({ keysBytes: 40 }).fullBytes, 48 * mebi);
 });
 
-test('leases, machines and unusual gaps lower the limit, down to its floor', (t) => {
+test('leases, custom state machines and heavy fragmentation lower the limit, but not below the floor', (t) => {
   t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 88 }), [64, 16]);
   t.deepEqual(quotaWith({ otherBytes: 2 }), [58, 14]);
   t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 90 }), [58, 16]);
@@ -49,14 +52,14 @@ test('leases, machines and unusual gaps lower the limit, down to its floor', (t)
   t.deepEqual(quotaWith({ keysBytes: 200, touchedBytes: 250 }), [64, 16], 'a larger store');
 });
 
-test('records of commands count above an eighth of the limit', (t) => {
+test('idempotency records of state machine commands reduce the space for keys only once they exceed an eighth of the limit', (t) => {
   t.deepEqual(quotaWith({ commandBytes: 8 }), [64, 16]);
   t.deepEqual(quotaWith({ commandBytes: 10 }), [62, 14]);
   t.falsy(limitWith({ keysBytes: 64, commandBytes: 8 }).quota.isOverdrawn);
   t.true(limitWith({ keysBytes: 64, commandBytes: 9 }).quota.isOverdrawn);
 });
 
-test('the state machine counts the cost of each key, also after a snapshot', (t) => {
+test("each key's overhead counts toward the limit, including after a snapshot is restored", (t) => {
   const keysTaken = (limitArguments: number[], setArguments?: number[]): number => {
     const [first, second] = [new StateMachine(), new StateMachine()];
     const limit = { kind: 'limit', key: '', args: limitArguments };

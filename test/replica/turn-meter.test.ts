@@ -1,7 +1,11 @@
+/**
+ * Tests `TurnMeter`, which measures how long a node's loop iterations ("turns") take, separately
+ * for those that write a snapshot.
+ */
 import test from 'ava';
 import { TurnMeter } from '../../src/replica/node/turn-meter.js';
 
-test('turns that save are counted apart, each with the longest and the long ones', (t) => {
+test('turns that write a snapshot are counted separately, each group with its longest turn and its number of long turns', (t) => {
   const meter = new TurnMeter();
   t.teardown(() => meter.close());
 
@@ -17,7 +21,7 @@ test('turns that save are counted apart, each with the longest and the long ones
   t.is(meter.take().otherwise.turns, 0, 'each call tells what is new');
 });
 
-test('a save lasts from its first turn to its last, and is reported once', (t) => {
+test('a snapshot is reported once, with a duration that spans from its first turn to its last', (t) => {
   const meter = new TurnMeter();
   t.teardown(() => meter.close());
 
@@ -37,14 +41,17 @@ test('a save lasts from its first turn to its last, and is reported once', (t) =
   t.deepEqual(meter.take().saved, []);
 });
 
-test.serial('a turn that saves and blocks the thread is a delay of the saving time', async (t) => {
-  const meter = new TurnMeter();
-  t.teardown(() => meter.close());
+test.serial(
+  'a snapshot turn that blocks the thread is reported as event loop delay during saving',
+  async (t) => {
+    const meter = new TurnMeter();
+    t.teardown(() => meter.close());
 
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);
-  meter.record(30, true);
-  // The timer of the watch was set first, so it fires first.
-  await new Promise((resolve) => setTimeout(resolve, 1));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);
+    meter.record(30, true);
+    // The meter's timer was set first, so it fires first.
+    await new Promise((resolve) => setTimeout(resolve, 1));
 
-  t.true(meter.take().saving.loopDelayMs.max >= 28);
-});
+    t.true(meter.take().saving.loopDelayMs.max >= 28);
+  },
+);

@@ -1,4 +1,7 @@
-/** When a leader reports its idempotency records, in stores that are too large to build in a test. */
+/**
+ * Tests when a leader warns that idempotency records are filling the store. The tests use stubs,
+ * because real stores of this size are too large to build.
+ */
 import test from 'ava';
 import { UsageMonitor } from '../../src/replica/usage-monitor.js';
 
@@ -33,21 +36,21 @@ function reportOf({ writes = 0, commands = 0, otherKeys = 0, otherBytes = 0, mac
   return notices.find(({ kind }) => kind === 'once-records')?.countMax;
 }
 
-test('records are reported at half of the keys that other data leaves', (t) => {
+test('the warning is sent when idempotency records use half of the keys that other data leaves free', (t) => {
   t.is(reportOf({ writes: keysMax / 2 - 1 }), undefined);
   t.is(reportOf({ writes: keysMax / 2 }), keysMax);
   t.is(reportOf({ commands: keysMax / 4, otherKeys: keysMax / 2 }), keysMax / 2);
   t.is(reportOf({ writes: 1_000, otherKeys: keysMax - 1_000 }), undefined);
 });
 
-test('the state of a custom machine reduces the space for records', (t) => {
+test('a large custom state machine reduces the space for idempotency records, so the warning comes earlier', (t) => {
   const writes = (256 * mebi) / recordBytes;
 
   t.is(reportOf({ writes: writes - 1, machineBytes: 1_280 * mebi }), undefined);
   t.is(reportOf({ writes, machineBytes: 1_280 * mebi }), 2 * writes);
 });
 
-test('in a full store, records of submit are reported at half of their separate space', (t) => {
+test('in a full store, the warning is sent when the records of submit() use half of their separate allowance', (t) => {
   const commands = (32 * mebi) / recordBytes;
 
   t.is(reportOf({ commands: commands - 1, otherBytes: 1_792 * mebi }), undefined);

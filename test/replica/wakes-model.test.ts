@@ -1,4 +1,7 @@
-/** Generated turns of a leader, against a model of which followers sleep on a message. */
+/**
+ * Tests which follower threads a leader wakes, by comparing random loop iterations with a model. To
+ * save CPU, a small message immediately wakes only the followers that a quorum needs.
+ */
 import { equal } from 'node:assert/strict';
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
@@ -21,7 +24,7 @@ const urgent = [
   ...['timeout-now', 'install-snapshot', 'read-index-response'].map((kind) => ({ kind })),
 ];
 
-/** It may be joint, have learners, and leave the leader out. */
+/** Generates a configuration that may be joint, have learners, or exclude the leader. */
 function configurationOf(prng: Prng): Configuration {
   const draw = () => prng.shuffle(members.ids).slice(0, prng.int(1, 5));
   const [voters, outgoing] = [draw(), prng.chance(0.3) ? draw() : undefined];
@@ -29,7 +32,7 @@ function configurationOf(prng: Prng): Configuration {
   return { voters, learners, ...(outgoing && { outgoing }) };
 }
 
-/** The shortest beginning of the answers that commits an entry; all followers if there is none. */
+/** Returns the first responders that form a quorum, or all followers if they do not form one. */
 function neededOf(answers: readonly number[], { voters, outgoing = voters }: Configuration) {
   for (let count = 0; count <= answers.length; count += 1) {
     const ids = [self.id, ...answers.slice(0, count).map(nameOf)];
@@ -47,13 +50,15 @@ class Run {
   readonly #wakes: Wakes;
   readonly #canWake: boolean;
   readonly #woken: number[] = [];
-  /** The followers that sleep on a message, each with the tick of its oldest one. */
+  /**
+   * The followers that have unread messages and were not woken, with the tick of the oldest one.
+   */
   readonly #sleepers = new Map<number, number>();
-  /** Since the members have changed, or a majority was late. */
+  /** The followers that have responded since the membership changed or a majority was late. */
   #answers: number[] = [];
   #hasFaults = false;
   #tick = 0;
-  /** The last tick in which a turn has ended with all committed, or with an overdue message. */
+  /** The last tick in which an iteration ended with everything committed or a message overdue. */
   #servedTick = 0;
 
   constructor(seed: number) {
@@ -113,7 +118,7 @@ class Run {
   }
 }
 
-test('a leader wakes a quorum immediately, and the others once per tick, by the next tick at the latest', (t) => {
+test('a leader wakes a quorum immediately, and the other followers once per tick, by the next tick at the latest', (t) => {
   const reasons = new Set<string>();
 
   for (let seed = 1; seed <= 30; seed += 1) {

@@ -1,3 +1,7 @@
+/**
+ * Tests which follower threads a leader wakes when it sends a message. To save CPU, a small message
+ * immediately wakes only the fastest followers that complete a majority.
+ */
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
 import type { OutboundMessage } from '../../src/raft/index.js';
@@ -23,7 +27,7 @@ function wakesOf(nodes: number, hasFaults = () => false) {
   return { wakes: new Wakes({ exchange, raft, members, self }), woken, raft };
 }
 
-test('a small message wakes the followers that make a majority, and the next tick the others', (t) => {
+test('a small message wakes only the followers needed for a majority, and the others at the next tick', (t) => {
   const { wakes, woken } = wakesOf(5);
   for (const actor of [2, 3, 4, 5]) t.false(wakes.deferWake(append(100), actor), 'nobody is quick');
   for (const actor of [4, 2, 3, 5]) wakes.recordResponse(actor);
@@ -40,7 +44,7 @@ test('a small message wakes the followers that make a majority, and the next tic
   t.false(wakes.hasPendingWakes);
 });
 
-test('a write after a pause wakes the others when it is committed, and not before', (t) => {
+test('after an idle period, a write wakes the remaining followers when it is committed, and not before', (t) => {
   const { wakes, woken, raft } = wakesOf(3);
   wakes.recordResponse(2);
 
@@ -70,7 +74,7 @@ test('if a majority is late at a tick, all followers are woken until some have r
   t.true(wakes.deferWake(heartbeat, 2));
 });
 
-test('votes, snapshots and long entries wake everybody', (t) => {
+test('vote requests and large entries wake every follower', (t) => {
   const { wakes } = wakesOf(3);
   wakes.recordResponse(2);
 
@@ -78,7 +82,7 @@ test('votes, snapshots and long entries wake everybody', (t) => {
   t.false(wakes.deferWake({ kind: 'request-vote' } as OutboundMessage, 3));
 });
 
-test('on a network with faults everybody is woken, so a distant follower hides no near one', (t) => {
+test('while network faults are injected, every follower is woken, because any of them may be the fastest', (t) => {
   let hasFaults = true;
   const { wakes } = wakesOf(3, () => hasFaults);
   wakes.recordResponse(2);
@@ -88,7 +92,7 @@ test('on a network with faults everybody is woken, so a distant follower hides n
   t.true(wakes.deferWake(append(100), 3));
 });
 
-test('if the quick follower stalls in a lone write, the next tick wakes the other', (t) => {
+test('if the fastest follower stalls during a single write, the other one is woken at the next tick', (t) => {
   const { wakes, woken, raft } = wakesOf(3);
   wakes.recordResponse(2);
   wakes.beginTick();

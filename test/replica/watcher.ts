@@ -1,4 +1,7 @@
-/** A client of the watches of one node, without threads and without the rest of a replica. */
+/**
+ * Provides `Watcher`, a test client for one node's watches, which runs without threads or the rest
+ * of a replica.
+ */
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { codecs } from '../../src/api/codec.js';
 import type { StoreEntry } from '../../src/api/store.js';
@@ -26,7 +29,7 @@ const entryBytesMax = 2 ** 20;
 
 export class Watcher {
   readonly watches: Watches;
-  /** By the id of the watch. */
+  /** What each watch has received, by watch id. */
   readonly heard: Map<number, Received> = new Map();
   readonly reports: (ReportHead & { readonly byteLength: number })[] = [];
   readonly #channel: OrderedChannel;
@@ -50,7 +53,7 @@ export class Watcher {
     this.#channel.flush();
   }
 
-  /** Gives the node turns, and confirms its reports, until it has nothing more to say. */
+  /** Runs the node's loop and acknowledges its reports, until it sends no more. */
   settle(): void {
     while (this.watches.serve(false) || this.#inbox.length > 0) {
       for (const bytes of this.#inbox.splice(0)) {
@@ -78,13 +81,13 @@ export class Watcher {
   }
 }
 
-/** A frame of the actor 9. */
+/** Builds a frame from the client, which is actor 9. */
 export function frameOf(kind: number, bytes: Buffer): Frame {
   const way = { source: 9, sourceIncarnation: 1, destination: 1, lane: 'bulk' } as const;
   return { ...way, kind, correlationId: 1, bytes, start: 0, end: bytes.length };
 }
 
-/** What a new watch of a span hears. */
+/** Returns the changes that a new watch on a key range receives. */
 export function changesAfter(
   machine: StateMachine,
   since: number,

@@ -1,4 +1,7 @@
-/** The watches of one node: what a change costs, and what a turn may do. */
+/**
+ * Tests the server side of watches on one node: finding the watches that match a change, and
+ * limiting the work per loop iteration.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
@@ -12,7 +15,7 @@ import { frameOf, Watcher } from './watcher.js';
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const everything = { since: 1, start: '', end: undefined };
 
-test('the index finds exactly the watches whose range has a key @slow', (t) => {
+test('the watch index finds exactly the watches whose range contains a given key @slow', (t) => {
   const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\xff'), maxLength: 3 });
   const span = fc.oneof(
     key.map((start) => ({ start, end: `${start}\0` as string | undefined })),
@@ -55,7 +58,7 @@ soak('a change checks only a few of 100,000 unrelated watches', (t) => {
   t.deepEqual([...watcher.heard.keys()], [8, 9]);
 });
 
-test('a huge revision is reported in parts, and is covered only by the last one', (t) => {
+test('a huge revision is sent in several reports, and only the last one marks it as complete', (t) => {
   const machine = new StateMachine();
   const together = range(900).map((at) => set(`key${at}`, 'v'.repeat(1_000)));
   apply(machine, 1, { commands: [{ kind: 'atomic', key: '' }, ...together] });
@@ -72,7 +75,7 @@ test('a huge revision is reported in parts, and is covered only by the last one'
   );
 });
 
-test('a watch that begins in the past repeats nothing for the others', (t) => {
+test('opening a watch at a past revision does not repeat changes for existing watches', (t) => {
   const machine = new StateMachine();
   const watcher = new Watcher(machine);
   watcher.ask({ opened: [{ id: 1, ...everything }] });
@@ -88,7 +91,7 @@ test('a watch that begins in the past repeats nothing for the others', (t) => {
   t.deepEqual(valuesOf(2), [1, 2, 3]);
 });
 
-test('the watches of a client that is gone are removed over several turns', (t) => {
+test('the watches of a disconnected client are removed 1,000 per loop iteration', (t) => {
   const watcher = new Watcher(new StateMachine());
   watcher.ask({ opened: range(2_500).map((at) => ({ ...everything, id: at + 1 })) });
   const { watches } = watcher;
@@ -103,7 +106,7 @@ test('the watches of a client that is gone are removed over several turns', (t) 
   ]);
 });
 
-test('frames that no client can have sent are ignored', (t) => {
+test('malformed watch and hold frames are ignored', (t) => {
   const watcher = new Watcher(new StateMachine());
   const part = Buffer.alloc(24 + 30, 0xff).fill(0, 0, 24);
   part.writeUInt32LE(3, 16);

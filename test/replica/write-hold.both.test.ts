@@ -1,6 +1,7 @@
 /**
- * Tests how a leader orders its responses and its syncs, and when it holds new writes back. The
- * latencies are measured in virtual time, so they do not depend on the machine.
+ * Tests how a leader orders its responses and its disk syncs, and when it briefly holds new writes
+ * back so that a sync does not delay a response. Latencies are measured in virtual time, so they do
+ * not depend on the machine.
  */
 import { Prng } from '../../src/base/prng.js';
 import type { BlockingDisk } from '../../src/lab/sim/disk/blocking-disk.js';
@@ -58,7 +59,7 @@ test('a sole voter syncs a write and responds to it in one loop iteration', (t) 
   t.is(sentToClient(leader), before + 1);
 });
 
-test('held writes stay out of the log, and then enter it intact as one entry', (t) => {
+test('writes that are held back stay out of the log, and are later appended intact as one entry', (t) => {
   const { fleet, leader } = settled();
   const { lastLogIndex } = leader.raft;
 
@@ -74,7 +75,7 @@ test('held writes stay out of the log, and then enter it intact as one entry', (
   t.like(fleet.answer(fleet.get(leader.id, ['x', 'y', 'z'])), { values });
 });
 
-test('a leader that is deposed while it holds a write rejects the write', (t) => {
+test('a leader that is deposed while it holds a write back rejects the write with not-leader', (t) => {
   const { fleet, leader } = settled();
   const request = fleet.set(leader.id, 'held', 1);
   iterate(leader, { holdsWrites: true });
@@ -85,7 +86,7 @@ test('a leader that is deposed while it holds a write rejects the write', (t) =>
   t.like(fleet.answer(fleet.get(fleet.elect().id, ['held'])), { values: [undefined] });
 });
 
-test('a leader that is sealed while it holds a write appends nothing afterwards', (t) => {
+test('seal() appends a write that was held back, so nothing is appended after the log is sealed', (t) => {
   const { fleet, leader } = settled();
   const request = fleet.set(leader.id, 'held', 1);
   iterate(leader, { holdsWrites: true });
@@ -186,7 +187,7 @@ sized('holding writes back does not raise the latency at any delay or load @slow
         t.timeout(hangMs);
         const load = { syncMs, delayMs: syncsPerDelay * syncMs, ...shape };
         const ratio = (await meanLatencyMs(load)) / (await meanLatencyMs(load, { mayHold: false }));
-        // A leader needs a few holds to measure its followers, which shows in so short a run.
+        // A leader needs a few holds to measure its followers, which is noticeable in a short run.
         t.true(ratio < 1.02, `${JSON.stringify(load)}: ${ratio}`);
       }
     }

@@ -1,4 +1,7 @@
-/** Commits in the state machine, also those that no client writes. */
+/**
+ * Tests atomic groups of commands ("commits") in the state machine, including malformed ones that
+ * no real client sends.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { codecs } from '../../src/api/codec.js';
@@ -10,7 +13,7 @@ import { snapshotOf } from '../protocol/snapshots.js';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 
-test('a range holds unless a key has appeared in it, changed or gone', (t) => {
+test('a range check passes unless a key in the range was added, changed or deleted', (t) => {
   const changes = [
     [[], 'ok'],
     [[set('c', 1), set('a', 1)], 'ok'],
@@ -32,7 +35,7 @@ test('a range holds unless a key has appeared in it, changed or gone', (t) => {
   }
 });
 
-test('no commit crashes a node, and pauses change neither its response nor the state @slow', (t) => {
+test('arbitrary commits never crash the state machine, and pausing between steps changes neither responses nor state @slow', (t) => {
   const record = storedRecord({ method: 'set', result: { succeeded: true } }, codecs.balsa, 999);
   const key = fc.constantFrom('a', 'b', 'c');
   const args = fc.array(fc.constantFrom(0, 1, 2, 3, 7, 999, -1, 0.5, Number.NaN), { maxLength: 4 });

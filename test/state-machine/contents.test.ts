@@ -1,4 +1,7 @@
-/** Commands that need a state which is hard to reach: a full one, or that of an earlier release. */
+/**
+ * Tests commands on states that are hard to reach through the API: a store at its maximum size, and
+ * values stored by an earlier release.
+ */
 import test from 'ava';
 import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
@@ -21,7 +24,7 @@ function attemptOn(contents: Contents): (command: Command) => string {
   };
 }
 
-test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
+test('a store at the maximum size of 1.75 GiB accepts only writes that do not make it larger', (t) => {
   const contents = new Contents(new Pages(reserveStoreMemory()), 10, storeBounds);
   const attempt = attemptOn(contents);
   t.is(attempt(set('a', 'text')), 'ok');
@@ -37,7 +40,7 @@ test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
   t.is(attempt(del('b')), 'ok');
 });
 
-test('cas matches the bytes of an earlier release, unless its command compares bytes only', (t) => {
+test("cas matches a value in an earlier release's encoding, unless the command compares raw bytes", (t) => {
   const contents = new Contents(new Pages(reserveStoreMemory()), 10, storeBounds);
   const attempt = attemptOn(contents);
   const encoded = (hex: string): EncodedValue => new EncodedValue(Buffer.from(hex, 'hex'));

@@ -20,7 +20,7 @@ function stepsOf(id: string, contents: Command[] = [set('from', id)]): Command[]
   return [stage(0, 16), stage(16, end), { kind: 'adopt', key: id, args: [end] }];
 }
 
-test('an import replaces the keys in one revision, except those under the lease of a thread', (t) => {
+test("an import replaces all keys in one revision, except those attached to a thread's lease", (t) => {
   const machine = new StateMachine();
   const [lease] = apply(machine, 1, { commands: [{ kind: 'lease', key: 'thread', args: [500] }] });
   const [leaseId] = [lease.result].flat();
@@ -34,7 +34,7 @@ test('an import replaces the keys in one revision, except those under the lease 
   t.deepEqual(Object.fromEntries(machine.entries()), { a: 1, b: 2, leased: 1 });
 });
 
-test('if one state machine fails to restore an import, the keys and the other machines stay', (t) => {
+test('if one state machine fails to restore an import, the keys and all state machines are unchanged', (t) => {
   const totals = { a: 0, b: 0 };
   const hostOf = (slot: keyof typeof totals): MachineHost =>
     new MachineHost({
@@ -65,7 +65,7 @@ test('if one state machine fails to restore an import, the keys and the other ma
   t.deepEqual([...machine.entries()], [['old', 1]]);
 });
 
-test('the parts of an import are in a snapshot, and only the last import goes on', (t) => {
+test('staged import parts survive a snapshot, and a newer import cancels an unfinished one', (t) => {
   const [first, second] = [stepsOf('first'), stepsOf('second')];
   const [machine, heir] = [new StateMachine(), new StateMachine()];
   apply(machine, 1, { commands: [...first.slice(0, 1), ...second.slice(0, 1)] });
@@ -80,7 +80,7 @@ test('the parts of an import are in a snapshot, and only the last import goes on
   t.deepEqual([...heir.entries()], [['from', 'second']]);
 });
 
-test('the parts of an import whose process has died are dropped in time', (t) => {
+test('the staged parts of an abandoned import are discarded after its timeout', (t) => {
   const steps = stepsOf('dead');
   const machine = new StateMachine();
   apply(machine, 1, { commands: steps.slice(0, 2) });

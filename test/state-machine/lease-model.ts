@@ -1,4 +1,7 @@
-/** Leases as they are promised: a list, and the time that leaders have written. */
+/**
+ * Provides a simple reference model of leases, for comparison with the state machine. Time advances
+ * only through the timestamps that leaders write to the log.
+ */
 interface Lease {
   readonly leaseId: number;
   readonly ttlMs: number;
@@ -11,10 +14,10 @@ export class LeaseModel {
   nowMs = 0;
   #lastLeaseId = 0;
   #leases: Lease[] = [];
-  /** Which lease each key has. */
+  /** The lease that each key is attached to. */
   readonly #ofKeys = new Map<string, number>();
 
-  /** 0 stands for none, which is always there. */
+  /** The id 0 means no lease, and is always valid. */
   has(leaseId: number): boolean {
     return leaseId === 0 || this.#leases.some((lease) => lease.leaseId === leaseId);
   }
@@ -38,19 +41,22 @@ export class LeaseModel {
     for (const { leaseId, owner } of this.#leases) this.renew(leaseId, owner);
   }
 
-  /** The first lease that has ended by now. */
+  /** Returns the first lease that has expired. */
   due(): number | undefined {
     const ended = this.#leases.filter(({ endsAtMs }) => endsAtMs <= this.nowMs);
     return ended.sort((a, b) => a.endsAtMs - b.endsAtMs || a.leaseId - b.leaseId)[0]?.leaseId;
   }
 
-  /** Ends a lease and returns its keys. */
+  /** Revokes a lease and returns its keys. */
   end(leaseId: number): string[] {
     this.#leases = this.#leases.filter((lease) => lease.leaseId !== leaseId);
     return leaseId === 0 ? [] : this.#keysOf(leaseId);
   }
 
-  /** A key gets another lease. The lease of a single write ends with its last key. */
+  /**
+   * Attaches a key to another lease. A lease created for one write's TTL is revoked with its last
+   * key.
+   */
   move(key: string, leaseId: number): void {
     const before = this.#ofKeys.get(key) ?? 0;
     this.#ofKeys.set(key, leaseId);

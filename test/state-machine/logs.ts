@@ -1,4 +1,6 @@
-/** Arbitrary logs for a store, made of what clients write. */
+/**
+ * Provides generators of arbitrary logs for property tests, made of the commands that clients send.
+ */
 import fc from 'fast-check';
 import { type Batch, type Command, move, register } from '../protocol/batches.js';
 import type { StoreModel } from './model.js';
@@ -9,10 +11,10 @@ export interface Entry {
   readonly isNewTerm: boolean;
 }
 
-/** Instead of a revision: the one that the key has when the command comes. */
+/** A placeholder for the revision that the key has when the command is applied. */
 const itsRevision = -2;
 
-/** Some begin with others, and some have bytes above 0x7f. */
+/** Some keys are prefixes of others, and some contain bytes above 0x7f. */
 export const keys: fc.Arbitrary<string> = fc.constantFrom('a', 'ab', 'b', 'c', 'é', '日本');
 const key = keys;
 const value = fc.constantFrom(1, 2, 'x', 'a longer text');
@@ -26,7 +28,7 @@ function record<T extends Command>(
   return fc.record(fields, { noNullPrototype: true }) as fc.Arbitrary<T>;
 }
 
-/** What an atomic batch may have. */
+/** The commands that an atomic batch may contain. */
 const part = fc.oneof(
   record({
     kind: fc.constant('set' as const),
@@ -84,7 +86,7 @@ const moving = fc
   )
   .filter(([from, to]) => from !== to);
 
-/** Each key is written once, as clients see to it. */
+/** Each key is written at most once, as real clients ensure. */
 const atomic = fc
   .tuple(
     fc.array(check, { maxLength: 2 }),
@@ -124,7 +126,7 @@ export const logs: fc.Arbitrary<Entry[]> = fc
     { maxLength: 30, size: 'max' },
   )
   .map((entries) => {
-    // Time passes, but not on all clocks alike.
+    // Time passes, but the leaders' clocks differ.
     const later = entries.map(({ batches, isNewTerm }, at) => ({
       isNewTerm,
       batches: batches.map((each) => ({ ...each, timeMs: 20 * at + (each.timeMs ?? 0) / 8 })),
@@ -132,7 +134,7 @@ export const logs: fc.Arbitrary<Entry[]> = fc
     return [sessionsFirst, ...later];
   });
 
-/** Puts the revisions in that a client would have read. */
+/** Replaces the revision placeholders with the revisions that a client would have read. */
 export function asWritten(commands: readonly Command[], { present }: StoreModel): Command[] {
   return commands.map((command) => {
     if (!('args' in command) || command.args?.[0] !== itsRevision) return command;

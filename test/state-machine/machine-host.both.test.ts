@@ -1,3 +1,8 @@
+/**
+ * Tests how a node runs custom state machines: deduplicating retried commands, errors, queries, the
+ * deterministic context (time and random numbers), and snapshots. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
+ */
 import { Prng } from '../../src/base/prng.js';
 import type { Machine, MachineContext } from '../../src/protocol/custom-machine.js';
 import { EncodedValue, type Value } from '../../src/protocol/value.js';
@@ -20,7 +25,7 @@ import { soak, test } from '../support/soak.js';
 
 const limits = { sessionsMax: 2, serialWindowMax: 8 };
 
-/** Keeps every command that it was given; its result is how many there are. */
+/** A state machine that records every command, and returns how many it has recorded. */
 class Journal implements Machine {
   commands: Value[] = [];
 
@@ -43,7 +48,7 @@ class Journal implements Machine {
   }
 }
 
-/** Answers with what it was told besides the command. */
+/** A state machine that returns the index, time and random numbers that it was given. */
 class Curious extends Journal {
   override apply(command: Value, index?: number, context?: MachineContext): Value {
     super.apply(command);
@@ -59,7 +64,7 @@ const by = (firstSerial: number, ...values: Value[]): Batch => ({
   commands: values.map((value) => command(value)),
 });
 
-/** A store with these machines beside it. */
+/** Creates a store with these custom state machines. */
 function storeWith(machines: Readonly<Record<string, Machine>>): StateMachine {
   const hosts = Object.entries(machines).map(
     ([place, own]) => [place, new MachineHost(own)] as const,
@@ -77,7 +82,7 @@ const done = (index: number, result: Value): Answer => {
   return { outcome: 'done', index, revision: 1, result };
 };
 
-test('a command that is repeated gets its first result and is not applied again (§6.3)', (t) => {
+test('a retried command gets its original result and is not applied again (§6.3)', (t) => {
   const journal = new Journal();
   const machine = withClient(journal);
 
@@ -118,7 +123,7 @@ test('whatever a state machine throws becomes the response to its command, on ev
   t.is(replicas[0]?.entries().get('k'), 1, 'the rest of the batch was done');
 });
 
-test('the stack of an error is in no digest and no snapshot', (t) => {
+test('the stack of a thrown error is sent to the client, but affects neither the digest nor the snapshot', (t) => {
   const [one, other] = ['/here', '/over/there'].map((path) => {
     const journal = new Journal();
     journal.apply = () => {
@@ -137,7 +142,7 @@ test('the stack of an error is in no digest and no snapshot', (t) => {
   t.deepEqual(one, other);
 });
 
-test('only an entry of data format 7 has long results, and commands with a record', (t) => {
+test('long results and commands with an idempotency key are supported in data format 7, but not in 6', (t) => {
   const long = { ...command('long'), args: [2 ** 19] };
   const once = { kind: 'once', key: 'record', value: new Uint8Array(1), args: [1_000] };
   const commands = [command('long'), long, { kind: 'atomic', key: '', args: [2] }, long, once];
@@ -165,7 +170,7 @@ test('a thrown value is reported in at most 1,000 characters', (t) => {
   t.is(String(answer?.result).length, 1000);
 });
 
-test('a result is kept until the client says that it has it, and not longer', (t) => {
+test('a result is kept until the client acknowledges it, and is then discarded', (t) => {
   const machine = withClient();
   apply(machine, 2, by(1, 'a', 'b', 'c'));
   const full = snapshotOf(machine).length;
@@ -179,7 +184,7 @@ test('a result is kept until the client says that it has it, and not longer', (t
   t.true(snapshotOf(machine).length < full);
 });
 
-test('a session that was evicted is not known, and its commands are not applied', (t) => {
+test('a command from an evicted session gets session-expired and is not applied', (t) => {
   const journal = new Journal();
   const machine = withClient(journal);
 
@@ -204,7 +209,7 @@ test("a state machine receives the leader's time, which never goes backwards", (
   );
 });
 
-test('random numbers are equal on all replicas, also after a restore, and differ otherwise', (t) => {
+test('context.random() gives the same numbers on every replica, even after a restore, and new ones per command', (t) => {
   const [one, other] = [withClient(new Curious()), withClient(new Curious())];
   const first = apply(one, 2, by(1, 'a', 'a'), by(3, 'a'));
   t.deepEqual(apply(other, 2, by(1, 'a', 'a'), by(3, 'a')), first);
@@ -219,7 +224,7 @@ test('random numbers are equal on all replicas, also after a restore, and differ
   t.true(numbers.every((number) => number >= 0 && number < 1));
 });
 
-test('several machines and the store share one log, and none sees what is for another', (t) => {
+test('several state machines and the key-value store share one log, and each receives only its own commands', (t) => {
   const [jobs, users] = [new Journal(), new Journal()];
   const machine = storeWith({ jobs, users });
   const commands = [command('j', 'jobs'), set('k', 1), command('u', 'users'), command('x', 'none')];
@@ -241,7 +246,7 @@ test('several machines and the store share one log, and none sees what is for an
   t.deepEqual(heirs.later.commands, [], 'a machine may come later');
 });
 
-test('a snapshot carries machine, sessions and results', (t) => {
+test("a snapshot contains the custom state machine's state, the sessions and their cached results", (t) => {
   const machine = withClient();
   const first = apply(machine, 2, by(1, 'a', 'throw', 'b'));
   const heir = new Journal();
@@ -259,7 +264,7 @@ test('a snapshot carries machine, sessions and results', (t) => {
   t.deepEqual(snapshotOf(copy), snapshotOf(machine));
 });
 
-test('the digest distinguishes states, sessions and results', (t) => {
+test('the digest differs if the state, the sessions or the cached results differ', (t) => {
   const digestOf = (...batches: Batch[]): string => {
     const machine = withClient();
     apply(machine, 2, ...batches);
@@ -278,7 +283,7 @@ test('the digest distinguishes states, sessions and results', (t) => {
   t.true(digests.includes(digestOf(by(1, 'a'))));
 });
 
-test('a snapshot that is cut anywhere, or is of other machines, changes no machine', (t) => {
+test('a truncated, corrupted or mismatched snapshot throws RAFT_STORAGE_CORRUPT and changes no state machine', (t) => {
   const machine = withClient();
   apply(machine, 2, by(1, 'a', 'b'), { commands: [set('k', 1)] });
   const snapshot = snapshotOf(machine);
@@ -297,7 +302,7 @@ test('a snapshot that is cut anywhere, or is of other machines, changes no machi
   t.deepEqual(journal.commands, []);
 });
 
-test('a machine that came later begins without a state, whatever the order of the others', (t) => {
+test('a state machine that is not in the snapshot starts empty, and the others are restored in any order', (t) => {
   const machine = storeWith({ a: new Journal(), b: new Journal() });
   apply(machine, 1, { commands: [command(1, 'a'), command(2, 'b')] });
   const heirs = { b: new Journal(), later: new Journal(), a: new Journal() };
@@ -307,7 +312,7 @@ test('a machine that came later begins without a state, whatever the order of th
   t.deepEqual([heirs.a.commands, heirs.b.commands, heirs.later.commands], [[1], [2], []]);
 });
 
-test('a machine that cannot restore, or gives no bytes, is named as what failed', (t) => {
+test('a restore() that throws, or a snapshot() that returns a string, fails with RAFT_MACHINE_FAILED', (t) => {
   const snapshot = snapshotOf(withClient());
   const bad: Machine = {
     apply: () => undefined,
@@ -323,7 +328,7 @@ test('a machine that cannot restore, or gives no bytes, is named as what failed'
   t.throws(() => snapshotOf(storeWith({ '': bad })), { code, message: /snapshot.*string/ });
 });
 
-test('a malformed entry throws before the machine sees anything of it (pitfall 37)', (t) => {
+test('a malformed entry throws before any of its commands reaches the state machine (pitfall 37)', (t) => {
   const journal = new Journal();
   const machine = withClient(journal);
   const entry = payloadOf([by(1, 'a'), by(2, 'b', 'c')]);
@@ -366,7 +371,7 @@ test('a query that throws, or whose result is too long, fails with the reason', 
   t.regex(String(second?.result), /16777217 bytes when encoded, but the limit is 16777216/);
 });
 
-test('a command that this Node.js cannot decode stops the node, and is not skipped', (t) => {
+test('a command that cannot be decoded throws RAFT_MACHINE_FAILED instead of being skipped', (t) => {
   const machine = withClient();
   const unknownPart = new EncodedValue(Uint8Array.of(7, 99));
 
@@ -376,7 +381,7 @@ test('a command that this Node.js cannot decode stops the node, and is not skipp
   });
 });
 
-soak('a huge result is not encoded to its end, and its error names the limit of results', (t) => {
+soak('encoding a huge result stops early, and the error states the size limit for results', (t) => {
   const result = Array(200).fill('x'.repeat(2 ** 20));
   const machines = new Map([['', new MachineHost({ apply: () => result })]]);
 
@@ -387,7 +392,7 @@ soak('a huge result is not encoded to its end, and its error names the limit of 
   t.regex(String(answer.result), /at least 1\d{7} encoded bytes; at most 4096 are sent/);
 });
 
-test('a thrown value without a text fails its command, and not the node', (t) => {
+test('a thrown value that cannot be converted to a string does not crash the node', (t) => {
   for (const thrown of [Object.create(null), Object.assign(new Error(), { message: undefined })]) {
     const journal = new Journal();
     journal.apply = () => {
@@ -399,7 +404,7 @@ test('a thrown value without a text fails its command, and not the node', (t) =>
   }
 });
 
-test('a snapshot that is or contains a promise is reported as asynchronous', (t) => {
+test('a snapshot() that returns a promise or a stream fails with a message that it must be synchronous', (t) => {
   const promise = Promise.resolve(new Uint8Array());
   for (const snapshot of [promise, [promise], new ReadableStream()]) {
     t.throws(() => snapshotOf(storeWith({ '': { snapshot: () => snapshot } })), {
@@ -409,14 +414,14 @@ test('a snapshot that is or contains a promise is reported as asynchronous', (t)
   }
 });
 
-test('the stored outcome of an apply that returns a promise is that of earlier releases', (t) => {
+test('an apply() that returns a promise gets result-lost, with the same stored message as in earlier releases', (t) => {
   t.like(apply(withClient({ apply: () => Promise.resolve() }), 2, by(1, 'a'))[0], {
     outcome: 'result-lost',
     result: 'value cannot be stored: a Promise has hidden state and cannot be cloned',
   });
 });
 
-test('the context can be destructured, and its random numbers are those of earlier releases', (t) => {
+test('the context can be destructured, and its random numbers are the same as in earlier releases', (t) => {
   const machine = withClient({
     apply: (_command, _index, { nowMs, random }) => [nowMs, ...[0, 1].map(random)],
   });

@@ -1,4 +1,7 @@
-/** A custom state machine and its node never share memory that either of them may still change. */
+/**
+ * Tests that a custom state machine and its node never share memory that either of them may still
+ * modify.
+ */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { MachineHost } from '../../src/state-machine/machine-host.js';
@@ -76,7 +79,7 @@ for (const Machine of [Votes, VotesInPieces]) {
 /** These lengths lie on both sides of the limits at which Node.js and balsa pool small buffers. */
 const lengths = [0, 8, 64, 65, 1_024, 1_025, 4_095, 4_096, 10_000];
 
-test('restore receives a Buffer that shares its ArrayBuffer with nothing else', (t) => {
+test('restore() receives a Buffer that shares its ArrayBuffer with nothing else', (t) => {
   for (const length of lengths) {
     const restored = new Votes(1);
 
@@ -100,7 +103,7 @@ test('binary commands and queries share their ArrayBuffer with nothing else', (t
   }
 });
 
-test('a result that is part of the state does not show later commands of its batch', (t) => {
+test('a result that references the state is not affected by later commands in the same batch', (t) => {
   const state = new Uint8Array(1);
   const store = storeWith({ apply: (value) => state.fill(value) });
 

@@ -1,4 +1,7 @@
-/** The store against its model, with arbitrary logs. */
+/**
+ * Tests the store's state machine by applying arbitrary logs to it and to a simple reference model
+ * (model.ts). A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -15,8 +18,8 @@ import { type Question, readSpan } from './spans.js';
 const limits = { keysMax: 4, sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 150 };
 
 /**
- * Applies a log to a model, and passes each entry on with the model's answers. A client that
- * repeats a serial number repeats the commands, too.
+ * Applies a log to the model, and passes each entry to `visit` with the model's responses. A batch
+ * that reuses a serial number is a retry, so it gets the same commands.
  */
 function play(
   log: readonly Entry[],
@@ -41,7 +44,7 @@ function play(
   }
 }
 
-test('a log yields the responses and state of a plain map with exactly-once clients @slow', (t) => {
+test('any log gives the same responses and state as a plain map that deduplicates retries @slow', (t) => {
   const property = fc.property(logs, (log) => {
     const machine = new StateMachine(limits);
     const model = new StoreModel(limits);
@@ -96,7 +99,7 @@ function readsAsModel(machine: StateMachine, model: StoreModel, question: Questi
   else assert.deepEqual(updates, { changes, missed: undefined });
 }
 
-test('every revision since the last compaction can be read: keys, pages and changes', (t) => {
+test('gets, range reads and watches match the model at every revision since the last compaction', (t) => {
   const questions = fc.array(question, { minLength: 5, maxLength: 15, size: 'max' });
   const property = fc.property(logs, questions, (log, asked) => {
     const machine = new StateMachine(limits);
@@ -111,13 +114,13 @@ test('every revision since the last compaction can be read: keys, pages and chan
   );
 });
 
-test('replicas agree at every index, whichever of them responds or was restored (pitfalls 25, 34) @slow', (t) => {
+test('replicas have the same state at every index, even if one skips responses or is restored from snapshots (pitfalls 25, 34) @slow', (t) => {
   const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
   const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
     const answering = new StateMachine(limits);
     const silent = new StateMachine(limits);
     let restarting = new StateMachine(limits);
-    /** Each is read to its end when the log is over. */
+    /** These snapshots are read only after the whole log has been applied. */
     const snapshots: [StateSnapshot, Uint8Array][] = [];
     const model = new StoreModel(limits);
     play(log, model, (batches, at) => {

@@ -1,6 +1,6 @@
 /**
- * The store as it is promised, without bytes, pages or shared memory: a map for each revision, and
- * for each client the answers that it was given.
+ * Provides a simple reference model of the store, without encoding, pages or shared memory. It
+ * keeps a map for each revision, and the responses that each client has received.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { StoreOptions } from '../../src/replica/boot.js';
@@ -46,7 +46,7 @@ export class StoreModel {
   readonly leases: LeaseModel = new LeaseModel();
   #lastClientId = 0;
   #term = 0;
-  /** The state of the revision that is being made. */
+  /** The state of the revision in progress. */
   #next: Map<string, Row> = new Map();
   readonly #limits: Limits;
 
@@ -152,7 +152,7 @@ export class StoreModel {
     return [whole, ...own];
   }
 
-  /** Does something in a revision of its own, which counts only if something has changed. */
+  /** Runs a change in a new revision, which is kept only if something changed. */
   #do(change: () => Done): Done {
     this.#next = new Map(this.present);
     const done = change();
@@ -162,7 +162,7 @@ export class StoreModel {
     return done;
   }
 
-  /** Why a command cannot be done. Others before it may have `added` keys. */
+  /** Returns why a command must be rejected. Earlier commands may have `added` keys. */
   #problem(command: Command, added = 0): Done | undefined {
     const { key } = command;
     const row = this.present.get(key);
@@ -314,7 +314,7 @@ export function byBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-/** The keys of a span, in the order of their bytes. */
+/** Returns the keys in a range, in byte order. */
 export function keysIn(
   state: State,
   { key, end }: { readonly key: string; readonly end: string | undefined },

@@ -1,4 +1,7 @@
-/** `op.move` in the state machine. `model.both.test.ts` compares it with a model. */
+/**
+ * Tests the state machine's move command, which moves the first keys under one prefix to another
+ * prefix. `model.both.test.ts` also compares it with a model.
+ */
 import fc from 'fast-check';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
@@ -8,7 +11,7 @@ import { soak, test } from '../support/soak.js';
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 const nameOf = (at: number): string => String(at).padStart(5, '0');
 
-/** A machine with so many keys under `a/`, and a function that applies the next entry. */
+/** Creates a state machine with `count` keys under `a/`, and a function that applies an entry. */
 function filled(count: number) {
   const machine = new StateMachine();
   let index = 0;
@@ -21,7 +24,7 @@ const deleteBetween = (start: number, end: number) => {
   return { kind: 'deleteSpan', key: `a/${nameOf(start)}`, end: `a/${nameOf(end)}`, args: [] };
 };
 
-test('a move reads the deleted keys before its head once, and pauses meanwhile', (t) => {
+test('a move scans leading deleted keys over several loop iterations, and the next move skips them', (t) => {
   const { machine, run } = filled(10_000);
   run(deleteBetween(0, 9_990));
   const turnsOfMove = (index: number): number => {
@@ -40,7 +43,7 @@ test('a move reads the deleted keys before its head once, and pauses meanwhile',
   t.is(machine.entries().get('b/09993'), 9_993);
 });
 
-test('a move finds a key that is set among deleted ones which it has passed', (t) => {
+test('a move finds a key that was added among deleted keys that an earlier move has skipped', (t) => {
   for (const name of ['00600', '00600x']) {
     const { run } = filled(1_200);
     run(deleteBetween(0, 1_100), ...commit(move('a/', 'b/', 1)), set(`a/${name}`, 0));
@@ -51,35 +54,42 @@ test('a move finds a key that is set among deleted ones which it has passed', (t
   }
 });
 
-soak('a move takes the first keys, whatever was set, deleted and forgotten', (t) => {
-  const place = fc.nat({ max: 1_199 });
-  const step = fc.oneof(
-    fc.record({ set: place, suffix: fc.constantFrom('', '', 'x'), count: fc.constantFrom(1, 300) }),
-    fc.record({ start: place, length: place }),
-    fc.record({ limit: fc.constantFrom(1, 3, 1_024) }),
-    fc.constant({ compact: true }),
-  );
-  const property = fc.property(fc.array(step, { minLength: 12, maxLength: 24 }), (steps) => {
-    const { machine, run } = filled(1_200);
-    for (const one of [{ start: 0, length: 1_100 }, ...steps.flatMap((s) => [{ limit: 1 }, s])]) {
-      if ('set' in one) {
-        const names = Array.from({ length: one.count }, (_, at) => nameOf(one.set + at));
-        run(...names.map((name) => set(`a/${name}${one.suffix}`, 0)));
-      } else if ('start' in one) run(deleteBetween(one.start, one.start + one.length));
-      else if ('compact' in one) run({ kind: 'compact', key: '', args: [machine.revision - 2] });
-      else {
-        const keys = [...machine.entries().keys()].filter((key) => key.startsWith('a/'));
-        const { moved, hasMore } = run(...commit(move('a/', 'b/', one.limit)))[1].result;
-        const found = [moved.map(({ key }) => `a${key.slice(1)}`).join(), hasMore];
-        t.deepEqual(found, [keys.slice(0, one.limit).join(), keys.length > one.limit]);
+soak(
+  'a move always takes the first keys, after any sequence of sets, deletes and compactions',
+  (t) => {
+    const place = fc.nat({ max: 1_199 });
+    const step = fc.oneof(
+      fc.record({
+        set: place,
+        suffix: fc.constantFrom('', '', 'x'),
+        count: fc.constantFrom(1, 300),
+      }),
+      fc.record({ start: place, length: place }),
+      fc.record({ limit: fc.constantFrom(1, 3, 1_024) }),
+      fc.constant({ compact: true }),
+    );
+    const property = fc.property(fc.array(step, { minLength: 12, maxLength: 24 }), (steps) => {
+      const { machine, run } = filled(1_200);
+      for (const one of [{ start: 0, length: 1_100 }, ...steps.flatMap((s) => [{ limit: 1 }, s])]) {
+        if ('set' in one) {
+          const names = Array.from({ length: one.count }, (_, at) => nameOf(one.set + at));
+          run(...names.map((name) => set(`a/${name}${one.suffix}`, 0)));
+        } else if ('start' in one) run(deleteBetween(one.start, one.start + one.length));
+        else if ('compact' in one) run({ kind: 'compact', key: '', args: [machine.revision - 2] });
+        else {
+          const keys = [...machine.entries().keys()].filter((key) => key.startsWith('a/'));
+          const { moved, hasMore } = run(...commit(move('a/', 'b/', one.limit)))[1].result;
+          const found = [moved.map(({ key }) => `a${key.slice(1)}`).join(), hasMore];
+          t.deepEqual(found, [keys.slice(0, one.limit).join(), keys.length > one.limit]);
+        }
       }
-    }
-  });
+    });
 
-  fc.assert(property, { numRuns: trials(20, 300) });
-});
+    fc.assert(property, { numRuns: trials(20, 300) });
+  },
+);
 
-test('a move that no client would send is rejected, and changes nothing', (t) => {
+test('an invalid move is rejected and changes nothing', (t) => {
   const { machine, run } = filled(1);
   const { revision } = machine;
   const wrong = [
@@ -95,7 +105,7 @@ test('a move that no client would send is rejected, and changes nothing', (t) =>
   t.is(machine.revision, revision);
 });
 
-test('a move counts the values that it copies', (t) => {
+test('a move reports the number of bytes that it copies', (t) => {
   const { machine, run } = filled(0);
   run(set('a/1', 'x'.repeat(999)));
 

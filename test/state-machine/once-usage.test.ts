@@ -1,4 +1,7 @@
-/** A store knows how much of it the records of `once` are, and says so when it is full. */
+/**
+ * Tests that the store tracks the space used by idempotency records (from the `once` option), and
+ * mentions it in the error when the store is full.
+ */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { storeFull } from '../../src/client/failure.js';
@@ -11,7 +14,7 @@ import { restore, snapshotOf } from '../protocol/snapshots.js';
 const recordKey = (name: string) => Buffer.concat([onceStart, Buffer.from(name)]);
 const forADay = [-1, 0, 86_400_000];
 
-test('the count follows sets and deletes, and a snapshot restores it', (t) => {
+test('the count and size of idempotency records follow sets and deletes, and survive a snapshot', (t) => {
   const [machine, prng, records] = [new StateMachine(), new Prng(1), new Set<string>()];
   let index = 1;
   for (; index < 150; index += 1) {
@@ -39,7 +42,7 @@ test('the count follows sets and deletes, and a snapshot restores it', (t) => {
   t.true(records.size > 10);
 });
 
-/** The error of a write to a store that has all its 20 keys. */
+/** Returns the error message for a write to a store that is at its limit of 20 keys. */
 function refusal({ records, rules }: { records: number; rules: number }): string {
   const machine = new StateMachine();
   const settings = { ...clock('run'), value: { rules, machines: [], keysMax: 20 } };
@@ -55,7 +58,7 @@ function refusal({ records, rules }: { records: number; rules: number }): string
   return storeFull(reader.bytes.subarray(reader.valueStart, reader.valueEnd)).message;
 }
 
-test('at the limit on keys, the error names the records if they are a tenth', (t) => {
+test('the error at the key limit mentions idempotency records if they are at least a tenth of the keys', (t) => {
   t.regex(
     refusal({ records: 2, rules: 5 }),
     /records \(from the 'once' option\) account for 2 of its 20 keys/,
@@ -63,6 +66,6 @@ test('at the limit on keys, the error names the records if they are a tenth', (t
   t.notRegex(refusal({ records: 1, rules: 5 }), /once/);
 });
 
-test('an entry of data format 4 gets no figures of records, as in its release', (t) => {
+test('the error for an entry in data format 4 does not mention idempotency records, as in that release', (t) => {
   t.notRegex(refusal({ records: 20, rules: 4 }), /once/);
 });

@@ -1,4 +1,7 @@
-/** A snapshot without its keys, and the whole one that is made of it after a thread has ended. */
+/**
+ * Tests partial snapshots, which omit the keys and refer to their versions in the store's shared
+ * memory. After a node's thread has exited, a full snapshot is rebuilt from the two.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
@@ -43,24 +46,29 @@ const commands = fc.array(
   { size: 'medium' },
 );
 
-soak('a partial snapshot is made whole to the byte, whatever was applied after it', (t) => {
-  const property = fc.property(commands, commands, commands, (first, second, later) => {
-    const { write, save } = store();
-    write(first);
-    const older = save();
-    write(second);
-    const { snapshot, partial, expected, whole } = save();
-    older.snapshot.release();
+soak(
+  'the full snapshot rebuilt from a partial one is byte-identical to the original, whatever was applied since',
+  (t) => {
+    const property = fc.property(commands, commands, commands, (first, second, later) => {
+      const { write, save } = store();
+      write(first);
+      const older = save();
+      write(second);
+      const { snapshot, partial, expected, whole } = save();
+      older.snapshot.release();
 
-    write(later);
+      write(later);
 
-    return whole().equals(expected) && expected.length <= partial.length + snapshot.entriesBytesMax;
-  });
+      return (
+        whole().equals(expected) && expected.length <= partial.length + snapshot.entriesBytesMax
+      );
+    });
 
-  t.notThrows(() => fc.assert(property, { seed: 1 }));
-});
+    t.notThrows(() => fc.assert(property, { seed: 1 }));
+  },
+);
 
-test('a partial snapshot does not grow with the keys @slow', (t) => {
+test('the size of a partial snapshot does not depend on the number of keys @slow', (t) => {
   const [few, many] = [100, 10_000].map((count) => {
     const { write, save } = store({ historyBytes: 0 });
     for (const name of named('k', count)) write([set(name, 1)]);
@@ -70,7 +78,7 @@ test('a partial snapshot does not grow with the keys @slow', (t) => {
   t.true((many as number) < (few as number) + 16, `${few} and ${many} bytes`);
 });
 
-test('the history keeps the keys of a partial snapshot until it is released', (t) => {
+test('the versions that a partial snapshot refers to are kept until it is released', (t) => {
   const { machine, write, save } = store({ historyBytes: 0 });
   write([set('a', 1)]);
   const { revision } = machine;
@@ -84,7 +92,7 @@ test('the history keeps the keys of a partial snapshot until it is released', (t
   t.deepEqual([held, machine.records.history.oldest], [revision, revision + 2]);
 });
 
-/** Calls `look` after each store into the words and numbers of the machine's memory. */
+/** Calls `look` after every write to the state machine's shared memory. */
 function afterEachStore({ records: { memory } }: StateMachine, look: () => void): Disposable {
   const { words, floats } = memory;
   const looking =
@@ -115,7 +123,7 @@ function afterEachStore({ records: { memory } }: StateMachine, look: () => void)
   return { [Symbol.dispose]: () => void Object.assign(Atomics, plain) };
 }
 
-test('a kill at any store leaves all keys of a partial snapshot, also while keys move @slow', (t) => {
+test('a partial snapshot stays recoverable if the thread is killed after any memory write, even while keys move @slow', (t) => {
   const { machine, write, save } = store({ historyBytes: 0 });
   write([...named('k', 120), ...named('gone', 30)].map((name) => set(name, name)));
   const older = save();
@@ -137,7 +145,7 @@ test('a kill at any store leaves all keys of a partial snapshot, also while keys
   t.true(kills > 1_000, `${kills} kills`);
 });
 
-test('memory that has lost a key gives no snapshot', (t) => {
+test('rebuilding a snapshot throws RAFT_STORAGE_CORRUPT if a key is missing from memory', (t) => {
   const { machine, write, save } = store({ historyBytes: 0 });
   write([set('a', 1), set('b', 2)]);
   const { whole } = save();
@@ -148,7 +156,7 @@ test('memory that has lost a key gives no snapshot', (t) => {
   t.throws(whole, { code: 'RAFT_STORAGE_CORRUPT', message: /key count is 2, but .* has 1\./ });
 });
 
-test('many keys are sorted as the store orders them, and each comes once @slow', (t) => {
+test("sortKeys() returns keys in the store's order, without duplicates @slow", (t) => {
   const text = fc.string({ unit: fc.constantFrom('\0', 'a', 'é'), maxLength: 7 });
   const names = fc.array(fc.tuple(fc.constantFrom('', 'same/beginning/'), text), { size: 'large' });
   const property = fc.property(names, (list) => {

@@ -1,4 +1,7 @@
-/** An entry that changes many keys takes many turns, and readers see it whole or not at all. */
+/**
+ * Tests that an entry that changes many keys is applied over several iterations of the node's loop,
+ * pausing in between, and that readers see either all of its changes or none.
+ */
 import fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { EncodedValue } from '../../src/protocol/value.js';
@@ -18,7 +21,7 @@ const keys = Array.from({ length: count }, (_, at) => `key/${at}`);
 const deleteAll: Command = { kind: 'deleteSpan', key: '', end: undefined, args: [] };
 const lease: Command = { kind: 'lease', key: 'thread', args: [100, 1] };
 
-/** Applies an entry with a small budget, and destroys its memory after the first turn. */
+/** Applies an entry with a small budget, and overwrites its payload after the first iteration. */
 function applySlowly(
   machine: StateMachine,
   [index, term, steps]: readonly [index: number, term: number, steps: number],
@@ -49,15 +52,18 @@ function importOf(commands: readonly Command[]): Command[] {
 const ends: Record<string, readonly [args: number[] | undefined, end: Batch]> = {
   'a range delete': [undefined, { commands: [deleteAll] }],
   'an atomic range delete': [undefined, { commands: [{ kind: 'atomic', key: '' }, deleteAll] }],
-  'the end of a lease': [[-1, 1, 0], { commands: [{ kind: 'release', key: 'thread', args: [1] }] }],
-  'the end of a thread': [[-1, 1, 0], { commands: [{ kind: 'leave', key: 'thread' }] }],
-  'a lease of an earlier run': [[-1, 1, 0], { commands: [clock('second', 100)] }],
+  'releasing a lease': [[-1, 1, 0], { commands: [{ kind: 'release', key: 'thread', args: [1] }] }],
+  "revoking an exited thread's lease": [
+    [-1, 1, 0],
+    { commands: [{ kind: 'leave', key: 'thread' }] },
+  ],
+  'expiring a lease after a reopen': [[-1, 1, 0], { commands: [clock('second', 100)] }],
   'mass expiry': [[-1, 0, 100], { commands: [], timeMs: 100 }],
   'an import': [undefined, { commands: importOf(keys.map((key) => set(`new/${key}`, 2))) }],
 };
 
 for (const [name, [args, end]] of Object.entries(ends)) {
-  test(`${name} changes few keys in a turn, and readers see all of it or none`, (t) => {
+  test(`${name} changes only a few keys per iteration, and readers see all of its changes or none`, (t) => {
     const memory = reserveStoreMemory();
     const machine = new StateMachine({}, { memory });
     machine.promisedTerm = 1;
@@ -84,7 +90,7 @@ for (const [name, [args, end]] of Object.entries(ends)) {
   });
 }
 
-test('the memory of deleted keys is freed a piece in each turn', (t) => {
+test('the memory of deleted keys is freed a little in each iteration', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: keys.map((key) => set(key, 1)) }, { commands: [deleteAll] });
   const compact = { kind: 'compact', key: '', args: [machine.revision] } as const;
@@ -102,7 +108,7 @@ test('the memory of deleted keys is freed a piece in each turn', (t) => {
   t.is(machine.records.next(machine.records.all), 0);
 });
 
-soak('a store that was emptied uses few pages, however large it was', (t) => {
+soak('a store that was emptied and compacted uses few memory pages, however large it was', (t) => {
   const machine = new StateMachine();
   const many = Array.from({ length: 100_000 }, (_, at) => set(`${at}`, 1));
   apply(machine, 1, { commands: many }, { commands: [deleteAll] });
@@ -112,26 +118,29 @@ soak('a store that was emptied uses few pages, however large it was', (t) => {
   t.true(machine.records.memory.count < 32, `${machine.records.memory.count} pages`);
 });
 
-soak('a session with many responses is saved in short pieces, and is restored intact', (t) => {
-  const machine = new StateMachine();
-  apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
-  const writes = keys.map((_, at) => ({
-    clientId: 1,
-    firstSerial: at + 1,
-    commands: [set('k', at)],
-  }));
-  const answers = apply(machine, 2, ...writes);
-  const snapshot = machine.snapshot();
-  for (let piece = snapshot.next(); piece; piece = snapshot.next()) {
-    if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
-  }
+soak(
+  'a session with many cached responses is saved in small snapshot pieces, and is restored intact',
+  (t) => {
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
+    const writes = keys.map((_, at) => ({
+      clientId: 1,
+      firstSerial: at + 1,
+      commands: [set('k', at)],
+    }));
+    const answers = apply(machine, 2, ...writes);
+    const snapshot = machine.snapshot();
+    for (let piece = snapshot.next(); piece; piece = snapshot.next()) {
+      if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
+    }
 
-  const copy = new StateMachine();
-  restore(copy, snapshotOf(machine));
+    const copy = new StateMachine();
+    restore(copy, snapshotOf(machine));
 
-  t.is(copy.digest(), machine.digest());
-  t.deepEqual(apply(copy, 3, ...writes), answers);
-});
+    t.is(copy.digest(), machine.digest());
+    t.deepEqual(apply(copy, 3, ...writes), answers);
+  },
+);
 
 sized('responses and state do not depend on where the work pauses @slow', (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
@@ -153,7 +162,7 @@ sized('responses and state do not depend on where the work pauses @slow', (t) =>
   fc.assert(property, { numRuns: trials(8, 100) });
 });
 
-test('a snapshot that is installed takes the place of an entry that has paused', (t) => {
+test('installing a snapshot cancels an entry that is only partly applied', (t) => {
   const [machine, other] = [new StateMachine(), new StateMachine()];
   apply(other, 1, { commands: [set('other', 1)] });
   apply(machine, 1, { commands: keys.map((key) => set(key, 1)) });
@@ -167,7 +176,7 @@ test('a snapshot that is installed takes the place of an entry that has paused',
   t.is(machine.digest(), other.digest());
 });
 
-test('the digest of a large state is read in pieces, as it was at their beginning', (t) => {
+test('a digest that is computed in pieces reflects the state at its start, despite later writes', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: keys.map((key) => set(key, 'x'.repeat(400))) });
   const before = machine.digest();

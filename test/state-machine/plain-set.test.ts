@@ -1,4 +1,4 @@
-/** A `set` without arguments takes a shorter way than one whose arguments ask for nothing. */
+/** Tests that the fast path for a `set` without options behaves like the general path. */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** `reserveBytes` in the state machine. */
+/**
+ * Tests reserved space, which lets an atomic write (a "commit") that sets `reserveBytes` grow a
+ * full store by up to that many bytes.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { BatchReader } from '../../src/protocol/batch-reader.js';
@@ -27,7 +30,7 @@ const part = fc.oneof(
   fc.record({ kind: fc.constant('increment'), key, value: fc.constant(1), args: fc.tuple(ttlMs) }),
 );
 
-test('a full store accepts a commit exactly if its reserve is as large as its growth @slow', (t) => {
+test('a full store accepts a commit if its reserveBytes covers its growth, and rejects it otherwise @slow', (t) => {
   const before = fc.array(setOf(fc.oneof(key, fc.constantFrom('m/1', 'm/2', 'n/1', 'nnn/2'))));
   const writes = fc.uniqueArray(part, { selector: ({ key }) => key });
   const moves = fc.constantFrom([], [move('m/', 'n/', 2)], [move('m/', 'nnn/', 2)]);
@@ -52,7 +55,7 @@ test('a full store accepts a commit exactly if its reserve is as large as its gr
   fc.assert(property, { numRuns: trials(60, 3_000) });
 });
 
-test('a commit that a leader has admitted only for its reserve must keep to that', (t) => {
+test('a commit that the leader admitted only because of its reserveBytes must stay within them', (t) => {
   const isDone = (reserveBytes: number): boolean => {
     const machine = new StateMachine();
     const payload = payloadOf([{ commands: commit(reserveBytes, set('k', 'x'.repeat(50))) }]);
@@ -67,7 +70,7 @@ test('a commit that a leader has admitted only for its reserve must keep to that
   t.deepEqual([10, 1_000].map(isDone), [false, true]);
 });
 
-test('a reserve passes the limit of keys by a thirty-second, and no further', (t) => {
+test('commits with reserveBytes can exceed keysMax by 1/32, and no more', (t) => {
   const machine = new StateMachine({ keysMax: 64 });
   apply(machine, 1, { commands: Array.from({ length: 64 }, (_, at) => set(`${at}`, 1)) });
   const commits = [
@@ -85,7 +88,7 @@ test('a reserve passes the limit of keys by a thirty-second, and no further', (t
 
 const [kibi, mebi] = [2 ** 10, 2 ** 20];
 
-/** A store of 4 MiB, whose leader logs a limit. */
+/** Creates a store with 4 MiB of data, whose leader then sets the limit `bytesMax`. */
 function storeOf(bytesMax: number, rules = currentRules) {
   let [machine, index] = [new StateMachine(), 0];
   const run = (...commands) => apply(machine, ++index, { commands })[0].outcome;
@@ -111,7 +114,7 @@ function storeOf(bytesMax: number, rules = currentRules) {
       machine = new StateMachine();
       restore(machine, snapshot);
     },
-    /** By how many KiB the store grows until it refuses the call. */
+    /** Repeats `call` until it is rejected, and returns by how many KiB the store has grown. */
     exhaust: (call: () => string): number => {
       const { byteLength } = machine;
       while (machine.byteLength < byteLength + 2 * mebi && call() !== 'full');
@@ -124,7 +127,7 @@ for (const [where, bytesMax] of [
   ['at', 4 * mebi],
   ['far above', kibi],
 ] as const) {
-  test(`all calls share one reserve in a store ${where} its limit, and small ones have the end`, (t) => {
+  test(`in a store ${where} its limit, all calls share the reserved space, and its last part is kept for small writes`, (t) => {
     const { run, add, lease, exhaust } = storeOf(bytesMax);
     const large = () => add(16 * kibi - 42);
 
@@ -138,7 +141,7 @@ for (const [where, bytesMax] of [
   });
 }
 
-test('no new leader, lower limit or snapshot renews the reserve', (t) => {
+test('used reserved space is not replenished by a new leader, a lower limit or a snapshot restore', (t) => {
   const { add, lead, restart } = storeOf(4 * mebi);
   t.is(add(mebi - 100), 'ok');
 
@@ -157,7 +160,7 @@ test('a store above its limit cannot reuse the space that it has freed', (t) => 
   t.deepEqual([add(mebi - 100), add(2 * kibi)], ['ok', 'full']);
 });
 
-test('a store that has grown under a higher limit, or none, has its whole reserve', (t) => {
+test('a store that grew under a higher limit, or none, has all its reserved space when the limit is lowered', (t) => {
   for (const higher of [[limit(8 * mebi)], []]) {
     const { add, lead, write } = storeOf(kibi);
     add(mebi - 100);
@@ -176,7 +179,7 @@ test('in a log of data format 6, each call has its own reserved space', (t) => {
   t.deepEqual([add(mebi - 100), add(mebi - 100), lease()], ['ok', 'ok', 'done']);
 });
 
-test('a last write of many short keys takes nothing of the reserve', (t) => {
+test('a final ordinary write that overshoots the limit with many short keys uses no reserved space', (t) => {
   for (const availableBytes of [50, 127, 128]) {
     const { run, add, size } = storeOf(8 * mebi);
     run(limit(size() + availableBytes));

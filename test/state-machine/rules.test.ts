@@ -1,6 +1,9 @@
 /**
- * A stored log must give the same answers in every later release. If this test fails, keep its
- * figure: raise `currentRules` (`src/state-machine/settings.ts`), and change only entries of the new rules.
+ * Tests that replaying a stored log gives the same responses in every later release. The "rules"
+ * are the version of the state machine's behavior, numbered like the data formats.
+ *
+ * If a test here fails, do not update its expected hash. Instead, raise `currentRules`
+ * (`src/state-machine/settings.ts`), and apply the new behavior only to entries with the new rules.
  */
 import { createHash } from 'node:crypto';
 import test from 'ava';
@@ -36,7 +39,7 @@ function commandsOf(prng: Prng): Command[] {
 
 const record = Buffer.from('\xff\xff\xffonce/order', 'latin1');
 
-/** What a guest of a later release may have put into the log, too. */
+/** Generates commands that a client process from a later release may have added to the log. */
 function laterCommandsOf(prng: Prng): Command[] {
   const [key, ms, small] = [`k${prng.int(1, 8)}`, prng.int(1, 300), prng.int(1, 3)];
   const parts = prng.pick<Command[]>([
@@ -74,11 +77,11 @@ function answersOf(machine: StateMachine, settings?: object, draw = commandsOf):
   return hash.update(JSON.stringify([...machine.entries()])).digest('hex');
 }
 
-test('a log of data format 3 gets the responses that its release gave', (t) => {
+test('a log in data format 3 gives the same responses as in release 0.2.0', (t) => {
   t.is(answersOf(new StateMachine(limits)), answersOfFormat3);
 });
 
-test("a log of data format 4 gets the same responses, whatever the state machine's initial limits", (t) => {
+test("a log in data format 4 gives the same responses, whatever the state machine's initial limits", (t) => {
   for (const initial of [{}, { sessionsMax: 1, sessionTtlMs: 1, keysMax: 1 }]) {
     t.is(
       answersOf(new StateMachine(initial), { ...limits, rules: 4, machines: [] }),
@@ -98,7 +101,7 @@ const replays = [
 ];
 
 for (const { format, replayFormat, answers } of replays) {
-  test(`later commands in a log of format ${format} end as they did in the release of format ${replayFormat}`, (t) => {
+  test(`newer commands in a format ${format} log give the same responses as in the release that used format ${replayFormat}`, (t) => {
     const settings = format === 3 ? undefined : { ...limits, rules: format, machines: [] };
     const machine = new StateMachine(limits, { replayFormat });
 
@@ -106,7 +109,7 @@ for (const { format, replayFormat, answers } of replays) {
   });
 }
 
-test('a log of data format 6 has the same batches deferred as in its release', (t) => {
+test('a log in data format 6 defers the same batches as in release 0.5.0', (t) => {
   const shares = { sessionBytes: 600, allBytes: 900, reserveEndBytes: 1_500, leastBytes: 200 };
   const bounds = { ...storeBounds, ...shares, keptBytes: 300, uncountedBytes: 64, silenceMs: 100 };
   const machine = new StateMachine({}, { bounds });
@@ -131,7 +134,7 @@ test('a log of data format 6 has the same batches deferred as in its release', (
   t.is(hash.digest('hex').slice(0, 16), 'ff530b267a1825cb', 'computed by release 0.5.0');
 });
 
-test('an increment at 2^53 is rounded in a log of data format 7, and rejected since', (t) => {
+test('incrementing 2^53 is rounded in a log in data format 7, and rejected in later formats', (t) => {
   const outcomes = [7, currentRules].map((rules) => {
     const machine = new StateMachine();
     apply(machine, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
@@ -142,7 +145,7 @@ test('an increment at 2^53 is rounded in a log of data format 7, and rejected si
   t.deepEqual(outcomes, ['ok', 'not-number']);
 });
 
-test('the first entry of this release makes all commands known, and an older log can be recovered', (t) => {
+test('a newer command is rejected in an old log until this release writes its first entry, but skip always works', (t) => {
   const machine = new StateMachine({}, { replayFormat: 3 });
   const begin = { ...clock('run'), value: { ...limits, rules: currentRules, machines: [] } };
   const last = Object.keys(op).at(-1);
@@ -156,7 +159,7 @@ test('the first entry of this release makes all commands known, and an older log
   t.is(last, 'deferral', 'a new command needs its line in lastOpOf');
 });
 
-test('a batch with a long response is applied whole in data format 7, and in part since', (t) => {
+test('a batch with a huge response is applied completely in data format 7, and only partly in later formats', (t) => {
   const applied = [7, currentRules].map((rules) => {
     const machine = new StateMachine();
     apply(machine, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });

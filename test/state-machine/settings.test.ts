@@ -1,4 +1,7 @@
-/** Settings come from the log, and travel in snapshots. */
+/**
+ * Tests that the state machine takes its settings from the log and from snapshots, not from local
+ * options, and tests background digests with custom state machines.
+ */
 import test from 'ava';
 import { MachineHost } from '../../src/state-machine/machine-host.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
@@ -15,7 +18,7 @@ function withMachine(members: object = {}): StateMachine {
   return new StateMachine({}, { machines: new Map([['m', host]]) });
 }
 
-test('a snapshot has the settings of its index, whoever restores it', (t) => {
+test('a restored state machine uses the settings in the snapshot, not its own options', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, settings({ sessionsMax: 1, keysMax: 1 }));
   const copy = new StateMachine({ sessionsMax: 9, keysMax: 9 });
@@ -27,7 +30,7 @@ test('a snapshot has the settings of its index, whoever restores it', (t) => {
   t.is(answers[3].outcome, 'full');
 });
 
-test('a lower sessionsMax evicts its sessions over several turns', (t) => {
+test('lowering sessionsMax evicts the excess sessions over several loop iterations', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, settings({}), { commands: Array(5_000).fill(register) });
 
@@ -39,7 +42,7 @@ test('a lower sessionsMax evicts its sessions over several turns', (t) => {
   t.is(machine.sessionCount, 2);
 });
 
-test('settings of later rules stop the node, and malformed ones change nothing', (t) => {
+test('settings from a newer data format throw RAFT_STORAGE_NEWER, and malformed settings are ignored', (t) => {
   const machine = new StateMachine({ sessionsMax: 7 });
 
   apply(machine, 1, settings({ sessionsMax: -1 }), settings({ machines: [1] }));
@@ -48,7 +51,7 @@ test('settings of later rules stop the node, and malformed ones change nothing',
   t.throws(() => apply(machine, 2, settings({ rules: 9 })), { code: 'RAFT_STORAGE_NEWER' });
 });
 
-test('the log decides whether a command has a machine, and of which version', (t) => {
+test('a command runs only if the logged settings list its state machine, and a version mismatch throws', (t) => {
   const machine = withMachine({ version: 2 });
   const command = { commands: [{ kind: 'command', key: 'm', value: 1 }] };
 
@@ -59,7 +62,7 @@ test('the log decides whether a command has a machine, and of which version', (t
   });
 });
 
-test('a background digest shows its first moment, however a machine cuts its pieces', (t) => {
+test('a background digest reflects the state at its start, however a custom state machine splits its snapshot', (t) => {
   const [one, other, wrong] = [['ab', 'c'], ['a', '', 'bc'], ['abd']].map((pieces) => {
     const machine = withMachine({ snapshot: () => pieces.map((piece) => Buffer.from(piece)) });
     apply(machine, 1, { commands: ['a', 'b', 'c'].map((key) => set(key, 'x'.repeat(2 ** 18))) });

@@ -1,4 +1,7 @@
-/** The members are read from the header of a snapshot, and dropped, wherever its parts end. */
+/**
+ * Tests reading and removing the membership in a snapshot's header, when the snapshot arrives in
+ * parts of any size.
+ */
 import test from 'ava';
 import { valuePieces } from '../../src/protocol/snapshot-format.js';
 import {
@@ -14,7 +17,7 @@ function snapshotWith(first: object): Buffer {
   return Buffer.concat([...valuePieces([first]), Buffer.from('the rest of the state')]);
 }
 
-/** Like a file, it uses the memory of each part again. */
+/** Splits bytes into parts and reuses one buffer for all of them, as a file reader does. */
 function* partsOf(bytes: Buffer, length: number): Generator<Uint8Array> {
   const memory = Buffer.alloc(length);
   for (let at = 0; at < bytes.length; at += length) {
@@ -26,7 +29,7 @@ function joined(parts: Iterable<Uint8Array>): Buffer {
   return Buffer.concat(Array.from(parts, (part) => Buffer.from(part)));
 }
 
-test('a snapshot loses its members and nothing else, in parts of any length', (t) => {
+test('membershipIn() reads the membership, and withoutMembership() removes only that, for any part size', (t) => {
   const [plain, changed] = [snapshotWith(header), snapshotWith({ ...header, membership })];
 
   for (const length of [1, 7, 1_024, 4_096]) {
@@ -37,7 +40,7 @@ test('a snapshot loses its members and nothing else, in parts of any length', (t
   }
 });
 
-test('a snapshot that is truncated within its header has no members to drop', (t) => {
+test('withoutMembership() throws RAFT_STORAGE_CORRUPT if the snapshot is truncated within its header', (t) => {
   const parts = [snapshotWith(header).subarray(0, 9)];
 
   t.throws(() => joined(withoutMembership(parts)), { code: 'RAFT_STORAGE_CORRUPT' });

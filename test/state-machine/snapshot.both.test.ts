@@ -1,3 +1,8 @@
+/**
+ * Tests that snapshots of the state machine preserve its keys, history and sessions, and that its
+ * digest detects any difference in state. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { isRaftError } from '../../src/base/errors.js';
@@ -18,7 +23,7 @@ function restored(machine: StateMachine): StateMachine {
   return copy;
 }
 
-/** A small state with everything in it. */
+/** Creates a small state with keys, a delete, sessions and cached responses. */
 function populated(): StateMachine {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [register, register] });
@@ -31,7 +36,7 @@ function populated(): StateMachine {
   return machine;
 }
 
-test('client records survive two compactions with plain writes between (pitfall 25)', (t) => {
+test('cached responses survive two snapshot restores with other writes in between (pitfall 25)', (t) => {
   const original = populated();
   const once = restored(original);
   for (const machine of [original, once]) {
@@ -51,7 +56,7 @@ test('client records survive two compactions with plain writes between (pitfall 
   t.is(twice.digest(), original.digest());
 });
 
-test('a stored response does not depend on how much history this replica has', (t) => {
+test('a cached response does not depend on how much history the replica has retained', (t) => {
   const machines = [new StateMachine(), new StateMachine()];
   const compact = (revision: number) => ({ kind: 'compact', key: '', args: [revision] }) as const;
 
@@ -71,7 +76,7 @@ test('a stored response does not depend on how much history this replica has', (
   t.is(machines[1]?.digest(), machines[0]?.digest());
 });
 
-test('the next client gets the next id after a restore, and the oldest goes first', (t) => {
+test('after a restore, client ids continue in sequence and the least recently used session is evicted first', (t) => {
   const limits = { sessionsMax: 2 };
   const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [register, register] });
@@ -88,7 +93,7 @@ test('the next client gets the next id after a restore, and the oldest goes firs
   t.deepEqual(outcomes(copy, 4, write(2), write(1), write(3)), ['session-expired', 'ok', 'ok']);
 });
 
-test('a machine goes on from the snapshot that it restored, even from an older one', (t) => {
+test('restoring an older snapshot discards the newer state, and entries are applied from there', (t) => {
   const snapshot = snapshotOf(populated());
   const machine = populated();
   apply(machine, 90, { commands: [set('late', 1)] });
@@ -99,7 +104,7 @@ test('a machine goes on from the snapshot that it restored, even from an older o
   t.deepEqual(outcomes(machine, 4, { commands: [set('c', 2)] }), ['ok']);
 });
 
-test('equal states have equal digests and each difference makes another', (t) => {
+test('equal states have equal digests, and any difference in keys or sessions changes the digest', (t) => {
   const base = populated().digest();
   const after = (batch: Batch): string => {
     const machine = populated();
@@ -129,7 +134,7 @@ test('equal states have equal digests and each difference makes another', (t) =>
   );
 });
 
-test('the order in which keys came does not count, what stands at which key does', (t) => {
+test('the digest depends on which value each key has, but not on the order in which keys were set', (t) => {
   const digestOf = (...writes: ReturnType<typeof set>[]): string => {
     const machine = new StateMachine();
     // All in one revision.
@@ -143,7 +148,7 @@ test('the order in which keys came does not count, what stands at which key does
   t.not(digestOf(set('a', 1), set('b', 1)), digestOf());
 });
 
-test('a snapshot has the state, and no more changes than the history keeps @slow', (t) => {
+test('a snapshot contains no more history than historyBytes, and none after a compaction @slow', (t) => {
   const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   for (let index = 1; index <= 300; index += 1) {
     const commands = Array.from({ length: 100 }, () => set('key', 'v'.repeat(100)));
@@ -157,7 +162,7 @@ test('a snapshot has the state, and no more changes than the history keeps @slow
   t.true(snapshotOf(machine).length <= 500);
 });
 
-test('keys that come and go between the pieces of a snapshot are not in it twice, or missed', (t) => {
+test('keys that are added or deleted between the pieces of a snapshot do not affect it', (t) => {
   const machine = new StateMachine();
   const keys = Array.from({ length: 100 }, (_, at) => `key${100 + at}`);
   apply(machine, 1, { commands: keys.map((key) => set(key, 'v'.repeat(10_000))) });
@@ -178,7 +183,7 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
   t.true(Buffer.concat(pieces).equals(expected));
 });
 
-test('a restored store has the history, and knows its oldest revision @slow', (t) => {
+test("a restored store has the snapshot's history, and reports its oldest readable revision @slow", (t) => {
   const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   const commands = Array.from({ length: 3000 }, (_, at) =>
     set(`key${at % 7}`, `${at}`.repeat(250)),
@@ -197,7 +202,7 @@ test('a restored store has the history, and knows its oldest revision @slow', (t
   }
 });
 
-soak('100,000 clients with one write each cost less than 200 bytes a client', (t) => {
+soak('100,000 clients with one write each use less than 200 bytes of memory per client', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const used = (): number => {
@@ -222,7 +227,7 @@ soak('100,000 clients with one write each cost less than 200 bytes a client', (t
   t.is(machine.sessionCount, 10_000);
 });
 
-test('a snapshot that is cut, too long or of another kind changes nothing @slow', (t) => {
+test('a truncated, overlong or wrong-version snapshot throws RAFT_STORAGE_CORRUPT and changes nothing @slow', (t) => {
   const snapshot = snapshotOf(populated());
   const machine = populated();
   const before = machine.digest();
@@ -258,7 +263,7 @@ test('a snapshot shares no memory with a state machine, so changing one never af
   t.is(copy.entries().get('c'), 'x');
 });
 
-test('a snapshot in small pieces has the same bytes', (t) => {
+test('a snapshot has the same bytes when it is produced in small pieces', (t) => {
   const machine = populated();
   for (let index = 4; index < 1_000; index++) {
     apply(machine, index, { commands: [set(`k${index % 700}`, 'v'.repeat(100))] });

@@ -1,4 +1,4 @@
-/** Spans of keys, read from a state machine as clients read them. */
+/** Provides `readSpan()`, which reads a range of keys from a state machine as a client does. */
 
 import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/batches/responses.js';
@@ -14,7 +14,7 @@ export interface Question {
   readonly isReverse: boolean;
 }
 
-/** All entries of a span, page by page as a client reads them, or why there are none. */
+/** Returns all entries in a range, read page by page, or the outcome that rejected the read. */
 export function readSpan(machine: StateMachine, question: Question): unknown {
   const { revision, limit, isReverse } = question;
   const flags = isReverse ? commandFlag.isReverse : 0;

@@ -1,3 +1,8 @@
+/**
+ * Tests the basics of the store's state machine: applying batches of commands, deduplicating
+ * retries through client sessions, conditional writes, the key limit and reads. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { isRaftError } from '../../src/base/errors.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
@@ -42,7 +47,7 @@ function withClient(options: object = {}): StateMachine {
   return machine;
 }
 
-test('client records: unknown, new, again, below the lowest outstanding, expired', (t) => {
+test("a session's write is applied once, and writes with an unknown, expired or acknowledged serial are not applied", (t) => {
   const machine = withClient({ sessionsMax: 2 });
   const ofClient = (
     clientId: number,
@@ -70,7 +75,7 @@ test('client records: unknown, new, again, below the lowest outstanding, expired
   t.deepEqual(contents(machine), { k: 3 });
 });
 
-test('two clients with equal serial numbers do not know of each other', (t) => {
+test('two clients that use the same serial number are not mistaken for retries of each other', (t) => {
   const machine = withClient();
   apply(machine, 2, { commands: [register] });
 
@@ -100,7 +105,7 @@ test('clients that register in one entry get different ids', (t) => {
   );
 });
 
-test('a command that is sent again after its reply was lost is applied once (pitfall 33)', (t) => {
+test('a batch that is resent after its response was lost is applied once (pitfall 33)', (t) => {
   const machine = withClient();
   const increment: Batch = {
     clientId: 1,
@@ -121,7 +126,7 @@ test('a command that is sent again after its reply was lost is applied once (pit
   t.deepEqual(contents(machine), { n: 99 });
 });
 
-test('a value without bytes is not taken for a missing key, nor the other way round', (t) => {
+test('cas distinguishes an empty value from a missing key', (t) => {
   const machine = new StateMachine();
   const empty = new EncodedValue(new Uint8Array());
   const cas = (key: string, expected: unknown): Command => ({
@@ -153,7 +158,7 @@ test("the end of the last run is recorded by the state machine's clock, not by t
   t.deepEqual(machine.lastRun, { endMs: 2_000, revision: machine.revision });
 });
 
-test('a second restore of a backup skips the revisions that the first one can have used', (t) => {
+test('restoring a backup again later starts at a higher revision, so that no revision is reused', (t) => {
   const revisionAt = (wallClockMs: number): number => {
     const machine = new StateMachine();
     const { payload, index, term } = skipEntry({ index: 0, term: 1 }, wallClockMs);
@@ -167,7 +172,7 @@ test('a second restore of a backup skips the revisions that the first one can ha
   }
 });
 
-test('conditional writes: created, mismatch, missing key', (t) => {
+test('cas creates a missing key, reports a mismatch with the current value, and replaces a matching value', (t) => {
   const machine = new StateMachine();
   const put = (key: string, expected: unknown, value: unknown): Batch => ({
     commands: [{ kind: 'cas', key, expected, value }],
@@ -184,7 +189,7 @@ test('conditional writes: created, mismatch, missing key', (t) => {
   t.is(machine.entries().get('other'), undefined);
 });
 
-test('100 conditional writes over a link that loses messages are each done once', (t) => {
+test('100 conditional writes that are retried over a lossy link are each applied once', (t) => {
   const machine = withClient();
   let index = 1;
   let dice = 7;
@@ -214,7 +219,7 @@ test('100 conditional writes over a link that loses messages are each done once'
   t.deepEqual(contents(machine), { k: 100 });
 });
 
-test('a batch keeps the outcomes of its own commands, whatever its position in the entry', (t) => {
+test('each batch in an entry gets the outcomes of its own commands', (t) => {
   const machine = withClient();
 
   const answers = applyEach(
@@ -231,7 +236,7 @@ test('a batch keeps the outcomes of its own commands, whatever its position in t
   );
 });
 
-test('a command that cannot be done is an outcome, and the batch goes on (pitfall 37)', (t) => {
+test('a command that fails gets an error outcome, and the rest of its batch is still applied (pitfall 37)', (t) => {
   const machine = withClient({ keysMax: 2 });
   const commands = [
     set('a', 1),
@@ -258,7 +263,7 @@ test('a command that cannot be done is an outcome, and the batch goes on (pitfal
   );
 });
 
-test('a store with all its keys accepts any value for them, and no way around the limit', (t) => {
+test('at keysMax, existing keys can still be overwritten, and not even an atomic write can add a key', (t) => {
   const machine = new StateMachine({ keysMax: 2 });
   const together: Command = { kind: 'atomic', key: '' };
   t.deepEqual(
@@ -273,7 +278,7 @@ test('a store with all its keys accepts any value for them, and no way around th
   t.deepEqual(outcomes(machine, 4, { commands: [together, longer, del('b')] })[0], 'ok');
 });
 
-test('a malformed entry throws before anything of it was applied (pitfall 37)', (t) => {
+test('a malformed entry throws before any part of it is applied (pitfall 37)', (t) => {
   const machine = withClient();
   const good: Batch = { clientId: 1, firstSerial: 1, commands: [set('a', 1)] };
   const entry = payloadOf([good, good, { commands: [set('b', 1), set('c', 1)] }]);
@@ -288,7 +293,7 @@ test('a malformed entry throws before anything of it was applied (pitfall 37)', 
   t.deepEqual(outcomes(machine, 2, good), ['ok']);
 });
 
-test('an entry is not applied twice, and none below the last one', (t) => {
+test('applying an entry with a repeated, lower or invalid index throws RAFT_BROKEN_INVARIANT', (t) => {
   const machine = withClient();
   apply(machine, 5, { commands: [set('a', 1)] });
 
@@ -300,7 +305,7 @@ test('an entry is not applied twice, and none below the last one', (t) => {
   t.deepEqual(contents(machine), { a: 1 });
 });
 
-test('the state does not share memory with the entry that made it (pitfalls 37, 42)', (t) => {
+test('the state does not share memory with the log entry that produced it (pitfalls 37, 42)', (t) => {
   const machine = withClient();
   const entry = payloadOf([
     { commands: [set('key', 'value'), set('a long key of many characters', { list: [1, 2] })] },
@@ -317,7 +322,7 @@ test('the state does not share memory with the entry that made it (pitfalls 37, 
   });
 });
 
-test('logs and serial numbers that begin near 2^31 and 2^32 are like any other (pitfall 44)', (t) => {
+test('log indexes and serial numbers near 2^31, 2^32 and 2^40 work correctly (pitfall 44)', (t) => {
   for (const start of [2 ** 31 - 2, 2 ** 32 - 2, 2 ** 40]) {
     const machine = withClient();
     for (let i = 0; i < 4; i++) {
@@ -351,7 +356,7 @@ test('100,000 commands in one batch are applied once and get a compact response 
   t.deepEqual(sizes, [24, 24]);
 });
 
-test('reads are served from the state, in the order of the keys', (t) => {
+test('a batch of reads returns its results in the order of the requested keys', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 'x'), set('é', { deep: [1] })] });
 
@@ -362,7 +367,7 @@ test('reads are served from the state, in the order of the keys', (t) => {
   ]);
 });
 
-test('a read between two commands of an entry changes nothing, and writes are not accepted as reads', (t) => {
+test('write commands in a read batch are rejected and change nothing', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1)] });
   const before = machine.digest();
@@ -378,7 +383,7 @@ test('a read between two commands of an entry changes nothing, and writes are no
   t.is(machine.digest(), before);
 });
 
-test('the limit of keys is checked', (t) => {
+test('an invalid keysMax is rejected with RAFT_INVALID_OPTION', (t) => {
   for (const keysMax of [0, 1.5, 2 ** 23 + 1, Number.NaN]) {
     const error = t.throws(() => new StateMachine({ keysMax }));
     t.true(isRaftError(error, 'RAFT_INVALID_OPTION'));

@@ -1,4 +1,7 @@
-/** `Records` with texts as keys and values, for tests. Each call is a revision. */
+/**
+ * Provides `TextRecords`, a wrapper for `Records` with string keys and values. Each write creates a
+ * new revision.
+ */
 import { viewOf } from '../../src/protocol/bytes.js';
 import { storeBounds } from '../../src/state-machine/bounds.js';
 import type { ByteSource } from '../../src/state-machine/keys/key-table.js';
@@ -10,7 +13,7 @@ export class TextRecords {
   readonly memory: Pages = new Pages(reserveStoreMemory());
   readonly records: Records = new Records(this.memory, storeBounds, () => {});
 
-  /** The bytes stand at any offset of their memory, with others around them. */
+  /** Sets a key from a buffer in which it starts at offset `before`, surrounded by other bytes. */
   set(key: string, value: string, before = 0): void {
     const { source, start, end } = placed(`${key}${value}`, before);
     const keyEnd = start + Buffer.byteLength(key);
@@ -19,7 +22,7 @@ export class TextRecords {
     this.records.set(address, source, start, keyEnd, keyEnd, end, 0);
   }
 
-  /** False if there is no such key. */
+  /** Deletes a key. Returns false if it does not exist. */
   delete(key: string): boolean {
     const address = this.#find(key);
     if (this.records.newest(address) === 0) return false;
@@ -32,7 +35,7 @@ export class TextRecords {
     return this.#text(this.records.at(this.#find(key), revision));
   }
 
-  /** All keys with their values after a revision, in their order. */
+  /** Returns all keys and values at a revision, in key order. */
   all(revision: number = this.records.revision): [string, string][] {
     const { records } = this;
     const { all } = records;
@@ -44,7 +47,7 @@ export class TextRecords {
     return found;
   }
 
-  /** Forgets all history. */
+  /** Discards all history. */
   compact(): void {
     this.records.forget(this.records.revision);
   }

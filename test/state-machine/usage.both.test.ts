@@ -1,10 +1,13 @@
-/** What a full store says about the keys that fill it. */
+/**
+ * Tests the usage hint that a full store adds to its error, which says what kind of data is taking
+ * up the space.
+ */
 import { ResponseReader } from '../../src/protocol/response.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
 import { soak, test } from '../support/soak.js';
 
-/** A store with groups of keys. Each is a function for its keys, their count, and their bytes. */
+/** A store filled with groups of keys. Each group is `[keyOf, count, bytes]`. */
 class Filled {
   readonly machine = new StateMachine();
   #index = 0;
@@ -22,7 +25,7 @@ class Filled {
     return this;
   }
 
-  /** Writes one more key, at a limit. Returns the answer that is kept, and the one that is sent. */
+  /** Writes one more key at a limit. Returns the cached response and the one that is sent. */
   write(bytesMax = this.machine.byteLength) {
     this.run(1, () => ({ kind: 'limit', key: '', args: [bytesMax] }));
     const payload = payloadOf([{ commands: [set('new', 'x'.repeat(1_000))] }]);
@@ -45,7 +48,7 @@ const jobs = (queue: string, state: string) => (at) => `balsa-queue/v1/${queue}/
 const under = (prefix: string) => (at) => `${prefix}${at}`;
 const shareIn = (note: string) => Number(/(\d+)%/.exec(note)?.[1]);
 
-test('the usage hint of a full store names jobs by their state, and gives advice', (t) => {
+test('the hint names the queue and the job state that fill the store, and gives advice', (t) => {
   const expected = {
     failed:
       /^About 100% .* failed jobs in the queue 'a\/b'\. .*remove a\/b --all-failed.*failedMax/,
@@ -63,7 +66,7 @@ test('the usage hint of a full store names jobs by their state, and gives advice
   }
 });
 
-test('the failed jobs of many queues count together, and the largest are named', (t) => {
+test('failed jobs in many queues are counted together, and the largest queues are named', (t) => {
   const queues = Array.from({ length: 30 }, (_, at) => [jobs(`q${at}`, 'failed'), 1 + at, 500]);
 
   const note = new Filled(...queues, [under('session:'), 250, 500]).note();
@@ -72,7 +75,7 @@ test('the failed jobs of many queues count together, and the largest are named',
   t.regex(note, /remove NAME --all-failed.*\. About 34% .* keys that begin with 'session:'\.$/);
 });
 
-soak('few large failed jobs are found among many small keys and jobs', (t) => {
+soak('a few large failed jobs are identified among many small keys and jobs', (t) => {
   const small = [under('a/'), jobs('a', 'waiting'), jobs('z', 'waiting')].map((of) => [
     of,
     6_000,
@@ -84,7 +87,7 @@ soak('few large failed jobs are found among many small keys and jobs', (t) => {
   t.regex(note, /^About 54% of the store's space is used by failed jobs in the queue 'm'/);
 });
 
-test('failed jobs are not blamed for their number, or for one large job among them', (t) => {
+test('many small failed jobs are not blamed, even with one large job among them, if other keys use more space', (t) => {
   const bytesAt = (at) => (at === 0 ? 450_000 : 0);
 
   const note = new Filled([jobs('q', 'failed'), 8_000, bytesAt], [under('f/'), 12, 450_000]).note();
@@ -92,7 +95,7 @@ test('failed jobs are not blamed for their number, or for one large job among th
   t.is(note, "About 85% of the store's space is used by keys that begin with 'f/'.");
 });
 
-soak('sizes that repeat in a cycle do not mislead the sample', (t) => {
+soak('value sizes that repeat in a cycle do not bias the sampled estimate', (t) => {
   const bytesAt = (at) => (at % 8 === 0 ? 800 : 0);
 
   const note = new Filled([under('a/'), 8_192, bytesAt], [(at) => `z${at}`, 3, 400_000]).note();
@@ -100,14 +103,14 @@ soak('sizes that repeat in a cycle do not mislead the sample', (t) => {
   t.true(Math.abs(shareIn(note) - 49) <= 8, note);
 });
 
-test('data that is small relative to the limit is not blamed, even if nothing else is stored', (t) => {
+test('there is no hint if the stored data is small relative to the limit', (t) => {
   const store = new Filled([jobs('q', 'failed'), 1, 10]);
 
   t.is(store.note(1_000), '');
   t.is(store.machine.size, 1);
 });
 
-test('at the limit on keys, their number counts', (t) => {
+test('at the key limit, the hint is based on the number of keys instead of their size', (t) => {
   const store = new Filled([jobs('q', 'failed'), 18, 0], [under('big/'), 2, 9_000]);
   store.run(1, () => ({ ...clock('run'), value: { rules: 6, machines: [], keysMax: 20 } }));
 

@@ -1,7 +1,7 @@
 /**
- * What every storage must do, as tests: a storage passes when `testConformance` does.
- *
- * "Restart" opens what an earlier storage left without closing it, as a node does after a crash.
+ * Provides `testConformance()`, the test suite that every `Storage` implementation must pass. In
+ * the titles, a restart opens what an earlier storage left without closing it, as a node does after
+ * a crash. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 
 import test, { type ExecutionContext } from 'ava';
@@ -12,26 +12,26 @@ import { trials } from '../support/seeds.js';
 import { sized } from '../support/soak.js';
 import { makeEntry, observe, perform, StorageModel, steps } from './model.js';
 
-/** The least that the place under test must hold. It may hold more. */
+/** The minimum capacity that the storage under test must have. */
 export interface Limits {
   readonly logBytes: number;
   readonly entries: number;
   readonly snapshotBytes: number;
 }
 
-/** One place that outlives the storages opened on it. */
+/** A directory or shared memory that outlives the storages that are opened on it. */
 export interface Place {
-  /** Opens it: at first new, later as the last storage left it. */
+  /** Opens a storage, which is empty the first time and later has what the last one left. */
   open(): Storage;
 }
 
-/** Makes an empty place. */
+/** Creates an empty place. */
 export type CreatePlace = (limits: Limits) => Place;
 
 const roomy: Limits = { logBytes: 65_536, entries: 1_024, snapshotBytes: 65_536 };
 const tight: Limits = { logBytes: 512, entries: 16, snapshotBytes: 32 };
 
-/** Index 2^31 and 2^32 break 32-bit views; up to 2^53 a double still counts. */
+/** Indexes at 2^31 and 2^32 would overflow 32-bit views, and 2^53 is the limit of a double. */
 const farStarts = [2 ** 31 - 3, 2 ** 32 - 3, 2 ** 53 - 10];
 
 export function testConformance(name: string, create: CreatePlace): void {
@@ -53,7 +53,7 @@ export function testConformance(name: string, create: CreatePlace): void {
 type Fact = (title: string, check: (t: ExecutionContext, place: Place) => void) => void;
 
 function testHardState(fact: Fact): void {
-  fact('a new one has term 0, no vote, and an empty log that begins at 1', (t, place) => {
+  fact('a new storage has term 0, no vote, and an empty log that starts at index 1', (t, place) => {
     const storage = place.open();
 
     t.deepEqual(observe(storage), new StorageModel().observe());
@@ -67,7 +67,7 @@ function testHardState(fact: Fact): void {
     t.deepEqual(place.open().log.hardState, { currentTerm: 7, votedFor: 'n2' });
   });
 
-  fact('a later term begins without the vote of the earlier one (§5.1)', (t, place) => {
+  fact('saving a later term without a vote clears the earlier vote (§5.1)', (t, place) => {
     const storage = place.open();
     storage.saveHardState({ currentTerm: 7, votedFor: 'a-candidate' });
 
@@ -77,28 +77,31 @@ function testHardState(fact: Fact): void {
     t.deepEqual(place.open().log.hardState, { currentTerm: 8 });
   });
 
-  fact('a term, or the vote in it, is never taken back (§5.2; pitfall 3)', (t, place) => {
-    const storage = place.open();
-    storage.saveHardState({ currentTerm: 7, votedFor: 'n2' });
+  fact(
+    'lowering the term, changing a vote within a term, or saving an invalid one throws (§5.2; pitfall 3)',
+    (t, place) => {
+      const storage = place.open();
+      storage.saveHardState({ currentTerm: 7, votedFor: 'n2' });
 
-    for (const broken of [
-      { currentTerm: 6 },
-      { currentTerm: 7 },
-      { currentTerm: 7, votedFor: 'n3' },
-      { currentTerm: Number.NaN },
-      { currentTerm: 7.5 },
-      { currentTerm: 8, votedFor: '' },
-    ]) {
-      t.throws(() => storage.saveHardState(broken), { code: 'RAFT_BROKEN_INVARIANT' });
-    }
-    storage.saveHardState({ currentTerm: 7, votedFor: 'n2' });
+      for (const broken of [
+        { currentTerm: 6 },
+        { currentTerm: 7 },
+        { currentTerm: 7, votedFor: 'n3' },
+        { currentTerm: Number.NaN },
+        { currentTerm: 7.5 },
+        { currentTerm: 8, votedFor: '' },
+      ]) {
+        t.throws(() => storage.saveHardState(broken), { code: 'RAFT_BROKEN_INVARIANT' });
+      }
+      storage.saveHardState({ currentTerm: 7, votedFor: 'n2' });
 
-    t.deepEqual(place.open().log.hardState, { currentTerm: 7, votedFor: 'n2' });
-  });
+      t.deepEqual(place.open().log.hardState, { currentTerm: 7, votedFor: 'n2' });
+    },
+  );
 }
 
 function testLog(fact: Fact): void {
-  fact('entries come back as they were appended, also after a restart', (t, place) => {
+  fact('entries are read back as they were appended, including after a restart', (t, place) => {
     const model = new StorageModel();
     const entries = [makeEntry(1, 1, 0), makeEntry(2, 1, 5), makeEntry(3, 4, 1_000)];
     const configuration = { ...makeEntry(4, 4, 9), kind: 'configuration' as const };
@@ -132,19 +135,22 @@ function testLog(fact: Fact): void {
     for (const { index } of storage.log.headers()) t.is(storage.log.payload(index).start % 8, 0);
   });
 
-  fact('an append at a held index replaces the log from there on (§5.3)', (t, place) => {
-    const storage = place.open();
-    const model = new StorageModel();
-    storage.append([makeEntry(1, 1), makeEntry(2, 1, 100), makeEntry(3, 1, 30)]);
+  fact(
+    'appending at an existing index replaces the log from that index onward (§5.3)',
+    (t, place) => {
+      const storage = place.open();
+      const model = new StorageModel();
+      storage.append([makeEntry(1, 1), makeEntry(2, 1, 100), makeEntry(3, 1, 30)]);
 
-    storage.append([makeEntry(2, 2, 8)]);
+      storage.append([makeEntry(2, 2, 8)]);
 
-    model.append([makeEntry(1, 1), makeEntry(2, 2, 8)]);
-    t.deepEqual(observe(storage), model.observe());
-    t.deepEqual(observe(place.open()), model.observe());
-  });
+      model.append([makeEntry(1, 1), makeEntry(2, 2, 8)]);
+      t.deepEqual(observe(storage), model.observe());
+      t.deepEqual(observe(place.open()), model.observe());
+    },
+  );
 
-  fact('an append of nothing changes nothing', (t, place) => {
+  fact('appending an empty list changes nothing', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1)]);
 
@@ -155,7 +161,7 @@ function testLog(fact: Fact): void {
 
 function testFarIndexes(fact: Fact): void {
   for (const start of farStarts) {
-    fact(`a log that begins at ${start} is like any other (pitfall 44)`, (t, place) => {
+    fact(`a log that starts at index ${start} works correctly (pitfall 44)`, (t, place) => {
       const storage = place.open();
       const model = new StorageModel();
       const snapshot = { index: start, term: 2 ** 33, bytes: new Uint8Array() };
@@ -178,28 +184,31 @@ function testFarIndexes(fact: Fact): void {
 }
 
 function testRefusals(fact: Fact): void {
-  fact('what breaks the order of the log is refused and changes nothing', (t, place) => {
-    const storage = place.open();
-    storage.append([makeEntry(1, 3), makeEntry(2, 3)]);
-    const before = observe(storage);
+  fact(
+    'an append with a gap, a decreasing term or invalid fields throws and changes nothing',
+    (t, place) => {
+      const storage = place.open();
+      storage.append([makeEntry(1, 3), makeEntry(2, 3)]);
+      const before = observe(storage);
 
-    for (const broken of [
-      [makeEntry(4, 3)],
-      [makeEntry(0, 3)],
-      [makeEntry(2.5, 1_000)],
-      [makeEntry(Number.NaN, 3)],
-      [makeEntry(3, 2)],
-      [makeEntry(3, Number.NaN)],
-      [makeEntry(3, 3), makeEntry(5, 3)],
-      [makeEntry(2, 5), makeEntry(3, 4)],
-      [{ ...makeEntry(3, 3, 16), byteLength: 15 }],
-    ]) {
-      t.throws(() => storage.append(broken), { code: 'RAFT_BROKEN_INVARIANT' });
-    }
+      for (const broken of [
+        [makeEntry(4, 3)],
+        [makeEntry(0, 3)],
+        [makeEntry(2.5, 1_000)],
+        [makeEntry(Number.NaN, 3)],
+        [makeEntry(3, 2)],
+        [makeEntry(3, Number.NaN)],
+        [makeEntry(3, 3), makeEntry(5, 3)],
+        [makeEntry(2, 5), makeEntry(3, 4)],
+        [{ ...makeEntry(3, 3, 16), byteLength: 15 }],
+      ]) {
+        t.throws(() => storage.append(broken), { code: 'RAFT_BROKEN_INVARIANT' });
+      }
 
-    t.deepEqual(observe(storage), before);
-    t.deepEqual(observe(place.open()), before);
-  });
+      t.deepEqual(observe(storage), before);
+      t.deepEqual(observe(place.open()), before);
+    },
+  );
 
   fact('an entry that a snapshot covers is never truncated (pitfall 13)', (t, place) => {
     const storage = place.open();
@@ -213,7 +222,7 @@ function testRefusals(fact: Fact): void {
     t.is(storage.log.termAt(3), 5);
   });
 
-  fact('a payload that is not held is refused', (t, place) => {
+  fact('reading the payload of a trimmed or nonexistent entry throws', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1), makeEntry(2, 1)]);
     saveSnapshot(storage, { index: 1, term: 1, bytes: new Uint8Array() });
@@ -228,7 +237,7 @@ function testRefusals(fact: Fact): void {
 function testSnapshots(fact: Fact): void {
   const bytes = Uint8Array.of(1, 2, 3);
 
-  fact('a snapshot inside the log leaves the log as it is', (t, place) => {
+  fact('saving a snapshot that matches an entry in the log keeps the log', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1), makeEntry(2, 1), makeEntry(3, 2)]);
 
@@ -240,7 +249,7 @@ function testSnapshots(fact: Fact): void {
     t.deepEqual(Uint8Array.from(loadSnapshot(reopened)?.bytes ?? []), bytes);
   });
 
-  fact('a snapshot in conflict with the log replaces it (§7; pitfall 22)', (t, place) => {
+  fact('a snapshot that conflicts with the log replaces it (§7; pitfall 22)', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1), makeEntry(2, 1), makeEntry(3, 1)]);
 
@@ -251,41 +260,47 @@ function testSnapshots(fact: Fact): void {
     t.deepEqual(place.open().log.termAt(3), 4);
   });
 
-  fact('a snapshot beyond the log replaces it, and the log goes on behind (§7)', (t, place) => {
-    const storage = place.open();
-    storage.append([makeEntry(1, 1)]);
+  fact(
+    'a snapshot beyond the end of the log replaces it, and appends continue after the snapshot (§7)',
+    (t, place) => {
+      const storage = place.open();
+      storage.append([makeEntry(1, 1)]);
 
-    saveSnapshot(storage, { index: 100, term: 3, bytes });
-    storage.append([makeEntry(101, 3)]);
+      saveSnapshot(storage, { index: 100, term: 3, bytes });
+      storage.append([makeEntry(101, 3)]);
 
-    const reopened = place.open();
-    t.deepEqual([reopened.log.firstIndex, reopened.log.lastIndex], [101, 101]);
-    t.deepEqual([reopened.log.termAt(100), reopened.log.termAt(99)], [3, undefined]);
-  });
+      const reopened = place.open();
+      t.deepEqual([reopened.log.firstIndex, reopened.log.lastIndex], [101, 101]);
+      t.deepEqual([reopened.log.termAt(100), reopened.log.termAt(99)], [3, undefined]);
+    },
+  );
 }
 
 function testSnapshotParts(fact: Fact): void {
-  fact('a snapshot in pieces counts once it is finished, and is read in parts', (t, place) => {
-    const storage = place.open();
-    storage.append([makeEntry(1, 1), makeEntry(2, 1)]);
-    const name = { index: 2, term: 1 };
-    const sink = storage.beginSnapshot(name);
-    for (const byte of [1, 2, 3, 4]) t.is(sink.write(new Uint8Array(1_000).fill(byte)), 'ok');
+  fact(
+    'a snapshot that is written in pieces takes effect at finish(), and can be read in parts',
+    (t, place) => {
+      const storage = place.open();
+      storage.append([makeEntry(1, 1), makeEntry(2, 1)]);
+      const name = { index: 2, term: 1 };
+      const sink = storage.beginSnapshot(name);
+      for (const byte of [1, 2, 3, 4]) t.is(sink.write(new Uint8Array(1_000).fill(byte)), 'ok');
 
-    t.is(storage.log.snapshotIndex, 0);
-    t.is(storage.snapshots.part(name, 0, 10), undefined);
-    t.is(sink.finish(), 'ok');
+      t.is(storage.log.snapshotIndex, 0);
+      t.is(storage.snapshots.part(name, 0, 10), undefined);
+      t.is(sink.finish(), 'ok');
 
-    t.is(storage.log.snapshotIndex, 2);
-    const first = storage.snapshots.part(name, 0, 1_500);
-    t.deepEqual([first?.bytes.byteLength, first?.bytes[1_499], first?.isLast], [1_500, 2, false]);
-    const last = storage.snapshots.part(name, 1_500, 1_000_000);
-    t.deepEqual([last?.bytes.byteLength, last?.bytes[0], last?.isLast], [2_500, 2, true]);
-    t.is(storage.snapshots.part({ index: 2, term: 7 }, 0, 10), undefined);
-    t.is(loadSnapshot(place.open())?.bytes.byteLength, 4_000);
-  });
+      t.is(storage.log.snapshotIndex, 2);
+      const first = storage.snapshots.part(name, 0, 1_500);
+      t.deepEqual([first?.bytes.byteLength, first?.bytes[1_499], first?.isLast], [1_500, 2, false]);
+      const last = storage.snapshots.part(name, 1_500, 1_000_000);
+      t.deepEqual([last?.bytes.byteLength, last?.bytes[0], last?.isLast], [2_500, 2, true]);
+      t.is(storage.snapshots.part({ index: 2, term: 7 }, 0, 10), undefined);
+      t.is(loadSnapshot(place.open())?.bytes.byteLength, 4_000);
+    },
+  );
 
-  fact('a snapshot that was begun is abandoned by the next one (pitfall 23)', (t, place) => {
+  fact('starting a snapshot abandons an unfinished one (pitfall 23)', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1), makeEntry(2, 1)]);
     const first = storage.beginSnapshot({ index: 1, term: 1 });
@@ -304,7 +319,7 @@ function testSnapshotParts(fact: Fact): void {
 function testOldSnapshots(fact: Fact): void {
   const bytes = Uint8Array.of(1, 2, 3);
 
-  fact('a snapshot that is not newer is ignored (pitfall 23)', (t, place) => {
+  fact('a snapshot that is not newer than the current one is ignored (pitfall 23)', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1), makeEntry(2, 1), makeEntry(3, 1)]);
     saveSnapshot(storage, { index: 3, term: 1, bytes });
@@ -316,33 +331,36 @@ function testOldSnapshots(fact: Fact): void {
     t.deepEqual(Uint8Array.from(loadSnapshot(storage)?.bytes ?? []), bytes);
   });
 
-  fact('a snapshot that is kept stays readable beside newer ones (pitfall 26)', (t, place) => {
-    const storage = place.open();
-    const save = (index: number): void => {
-      saveSnapshot(storage, { index, term: 1, bytes: bytes.map((byte) => byte * index) });
-      storage.sync(() => {});
-    };
-    const read = (index: number): number[] | undefined => {
-      const part = storage.snapshots.part({ index, term: 1 }, 1, 9);
-      return part && [...part.bytes];
-    };
+  fact(
+    'a snapshot that is retained with keep() stays readable after newer ones are saved (pitfall 26)',
+    (t, place) => {
+      const storage = place.open();
+      const save = (index: number): void => {
+        saveSnapshot(storage, { index, term: 1, bytes: bytes.map((byte) => byte * index) });
+        storage.sync(() => {});
+      };
+      const read = (index: number): number[] | undefined => {
+        const part = storage.snapshots.part({ index, term: 1 }, 1, 9);
+        return part && [...part.bytes];
+      };
 
-    save(1);
-    storage.snapshots.keep({ index: 1, term: 1 });
-    for (const index of [2, 3, 4, 5]) {
-      save(index);
-      t.deepEqual(read(1), [2, 3]);
-      t.deepEqual(read(index), [2 * index, 3 * index]);
-    }
-    storage.snapshots.keep(undefined);
-    save(6);
-    storage.snapshots.keep({ index: 2, term: 1 });
+      save(1);
+      storage.snapshots.keep({ index: 1, term: 1 });
+      for (const index of [2, 3, 4, 5]) {
+        save(index);
+        t.deepEqual(read(1), [2, 3]);
+        t.deepEqual(read(index), [2 * index, 3 * index]);
+      }
+      storage.snapshots.keep(undefined);
+      save(6);
+      storage.snapshots.keep({ index: 2, term: 1 });
 
-    t.deepEqual([read(1), read(2), read(6)], [undefined, undefined, [12, 18]]);
-    t.is(place.open().log.snapshotIndex, 6);
-  });
+      t.deepEqual([read(1), read(2), read(6)], [undefined, undefined, [12, 18]]);
+      t.is(place.open().log.snapshotIndex, 6);
+    },
+  );
 
-  fact('a later snapshot of an earlier term is refused', (t, place) => {
+  fact('a snapshot with a higher index but a lower term is rejected', (t, place) => {
     const storage = place.open();
     saveSnapshot(storage, { index: 3, term: 5, bytes });
 
@@ -352,7 +370,7 @@ function testOldSnapshots(fact: Fact): void {
     t.is(place.open().log.snapshotIndex, 3);
   });
 
-  fact('entries above the snapshot are not trimmed', (t, place) => {
+  fact('trim() does not remove entries that no snapshot covers', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1), makeEntry(2, 1), makeEntry(3, 2)]);
 
@@ -368,7 +386,7 @@ function testOldSnapshots(fact: Fact): void {
 }
 
 function testIncarnations(fact: Fact): void {
-  fact('sync calls back, once', (t, place) => {
+  fact('sync() calls its callback exactly once', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1)]);
     t.plan(1);
@@ -376,21 +394,24 @@ function testIncarnations(fact: Fact): void {
     storage.sync(() => t.pass());
   });
 
-  fact('after close nothing can be changed, and opening again finds all', (t, place) => {
-    const storage = place.open();
-    storage.append([makeEntry(1, 1)]);
-    storage.close();
-    storage.close();
+  fact(
+    'after close(), every change throws RAFT_STOPPED, and reopening finds the data',
+    (t, place) => {
+      const storage = place.open();
+      storage.append([makeEntry(1, 1)]);
+      storage.close();
+      storage.close();
 
-    const stopped = { code: 'RAFT_STOPPED' };
-    t.throws(() => storage.append([makeEntry(2, 1)]), stopped);
-    t.throws(() => storage.saveHardState({ currentTerm: 1 }), stopped);
-    t.throws(() => storage.trim(1), stopped);
-    const snapshot = { index: 1, term: 1, bytes: new Uint8Array() };
-    t.throws(() => saveSnapshot(storage, snapshot), stopped);
+      const stopped = { code: 'RAFT_STOPPED' };
+      t.throws(() => storage.append([makeEntry(2, 1)]), stopped);
+      t.throws(() => storage.saveHardState({ currentTerm: 1 }), stopped);
+      t.throws(() => storage.trim(1), stopped);
+      const snapshot = { index: 1, term: 1, bytes: new Uint8Array() };
+      t.throws(() => saveSnapshot(storage, snapshot), stopped);
 
-    t.is(place.open().log.lastIndex, 1);
-  });
+      t.is(place.open().log.lastIndex, 1);
+    },
+  );
 }
 
 function testLimits(name: string, create: CreatePlace): void {
@@ -424,7 +445,7 @@ function testLimits(name: string, create: CreatePlace): void {
     t.deepEqual([storage.log.lastIndex, storage.log.termAt(1), storage.log.termAt(4)], [4, 1, 2]);
   });
 
-  test(`${name}: a log holds a limited number of entries, however small`, (t) => {
+  test(`${name}: the number of entries in the log is limited, even if they are empty`, (t) => {
     const storage = create(tight).open();
     let last = 0;
     while (storage.append([makeEntry(last + 1, 1, 0)]) === 'ok') last++;
@@ -451,18 +472,21 @@ function testLimits(name: string, create: CreatePlace): void {
 }
 
 function testAgainstModel(name: string, create: CreatePlace): void {
-  sized(`${name}: any steps and restarts leave what a plain array would hold @slow`, (t) => {
-    const property = fc.property(steps, fc.nat(7), (list, restartEvery) => {
-      const place = create(tight);
-      const model = new StorageModel();
-      let storage = place.open();
-      for (const [at, step] of list.entries()) {
-        perform(step, storage, model);
-        t.deepEqual(observe(storage), model.observe());
-        if (at % (restartEvery + 1) === 0) storage = place.open();
-      }
-      t.deepEqual(observe(place.open()), model.observe());
-    });
-    t.notThrows(() => fc.assert(property, { numRuns: trials(20, 300) }));
-  });
+  sized(
+    `${name}: after random operations and restarts, the storage matches an array-based model @slow`,
+    (t) => {
+      const property = fc.property(steps, fc.nat(7), (list, restartEvery) => {
+        const place = create(tight);
+        const model = new StorageModel();
+        let storage = place.open();
+        for (const [at, step] of list.entries()) {
+          perform(step, storage, model);
+          t.deepEqual(observe(storage), model.observe());
+          if (at % (restartEvery + 1) === 0) storage = place.open();
+        }
+        t.deepEqual(observe(place.open()), model.observe());
+      });
+      t.notThrows(() => fc.assert(property, { numRuns: trials(20, 300) }));
+    },
+  );
 }

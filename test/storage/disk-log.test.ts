@@ -1,4 +1,7 @@
-/** A log on disk whose older entries are not in memory. */
+/**
+ * Tests the on-disk log when its older entries are no longer cached in memory and must be read from
+ * the segment files.
+ */
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import {
@@ -37,7 +40,7 @@ function wrongEntries({ log }: Storage): number[] {
   return wrong.map(({ index }) => index);
 }
 
-test('old entries are read from their segments, also after a conflict and a start', (t) => {
+test('old entries are read correctly from their segments, including after a log conflict and a restart', (t) => {
   const { storage, open } = opened();
   append(storage, 200);
   t.deepEqual(wrongEntries(storage), []);
@@ -53,7 +56,7 @@ test('old entries are read from their segments, also after a conflict and a star
   t.deepEqual(wrongEntries(open()), []);
 });
 
-test('an entry stays in memory until the file system has it', (t) => {
+test('an entry stays readable from memory until its write to the file system has completed', (t) => {
   const { storage } = opened({ whenDone: () => {} });
 
   append(storage, 200);
@@ -62,7 +65,7 @@ test('an entry stays in memory until the file system has it', (t) => {
   t.deepEqual(wrongEntries(storage), []);
 });
 
-test('an old entry that is corrupt on disk is never returned, and makes the storage fail', (t) => {
+test('reading an old entry that is corrupt on disk throws RAFT_STORAGE_CORRUPT, and so do later appends', (t) => {
   const { storage, disk } = opened();
   append(storage, 200);
   const path = segmentPath(directory, 1);
@@ -75,7 +78,7 @@ test('an old entry that is corrupt on disk is never returned, and makes the stor
   t.throws(() => storage.append([entryAt(201)]), { is: error });
 });
 
-test('an old entry whose segment was removed makes the storage fail as lost', (t) => {
+test('reading an old entry whose segment file was deleted throws RAFT_STORAGE_LOST', (t) => {
   const { storage, disk } = opened();
   append(storage, 200);
 
@@ -84,7 +87,7 @@ test('an old entry whose segment was removed makes the storage fail as lost', (t
   t.throws(() => storage.log.payload(1), { code: 'RAFT_STORAGE_LOST' });
 });
 
-test('the log grows with its snapshot only if allowed to, and keeps that capacity after a restart', (t) => {
+test("with logGrows, the log's capacity grows with the snapshot size and is kept after a restart", (t) => {
   const rooms = [true, false].map((logGrows) => {
     const { storage, open } = opened({ logGrows });
     saveSnapshot(storage, { index: 1, term: 1, bytes: new Uint8Array(2 ** 20) });

@@ -1,4 +1,8 @@
-/** A disk that fails while it has power: never a wrong answer, and never again an answer. */
+/**
+ * Tests the on-disk storage with injected disk faults other than power loss. It must never return
+ * wrong data, and after a failure it must not acknowledge anything more. Also runs the conformance
+ * suite on a disk that stalls.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
@@ -62,7 +66,7 @@ interface Run {
   readonly failure: unknown;
 }
 
-/** Steps with a sync and a tick after each, until the disk fails or there are no more. */
+/** Runs the steps with a sync and a maintenance tick after each, until the disk fails. */
 function runUntilFailure(storage: Storage, list: readonly Step[]): Run {
   const model = new StorageModel();
   let allowed = [JSON.stringify(model.observe())];
@@ -99,15 +103,15 @@ function whatMayBe(step: Step, before: StorageModel): string[] {
 }
 
 /**
- * One write at most is spoiled without a word: if the last write and the mark behind it are both,
- * no log can tell them from a tail that was on its way.
+ * At most one write is corrupted silently. If both the last write and the marker after it were
+ * corrupted, no log could tell that from a torn write.
  */
 const kinds: readonly [string, DiskFaults][] = [
   ['EIO', { errorChance: 0.03 }],
   ['ENOSPC', { fullChance: 0.03 }],
   ['flipped bits', { flipChance: 0.05, silentMax: 1 }],
   ['misdirected writes', { misdirectChance: 0.05, silentMax: 1 }],
-  ['all that is loud', { errorChance: 0.01, fullChance: 0.01, stallChance: 0.1 }],
+  ['a mix of EIO, ENOSPC and stalls', { errorChance: 0.01, fullChance: 0.01, stallChance: 0.1 }],
 ];
 
 const numRuns = times(100, 400);
@@ -115,39 +119,42 @@ const enough = numRuns / 20;
 
 for (const [name, faults] of kinds) {
   const register = name === 'EIO' || name === 'flipped bits' ? sized : soak;
-  register(`${name}: what was acknowledged is found again, or its loss is reported @slow`, (t) => {
-    const counts = { failed: 0, corrupt: 0, sound: 0 };
-    const property = fc.property(steps, fc.nat(), (list, seed) => {
-      const disk = new SimulatedDisk();
-      openFileStorage({ ...options, fileSystem: disk }).close();
-      const fileSystem = faultyOver(disk, {});
-      const storage = openFileStorage({ ...options, fileSystem });
-      fileSystem.faults = { ...faults, seed };
-      const { allowed, failure } = runUntilFailure(storage, list);
-      if (failure !== undefined) {
-        counts.failed += 1;
-        assertIsOver(storage, failure);
-      }
-      fileSystem.faults = {};
-      try {
-        const found = JSON.stringify(observe(openFileStorage({ ...options, fileSystem: disk })));
-        if (!allowed.some((state) => isAsGood(found, state)))
-          throw new Error(`found ${found}\nof ${allowed.join('\n')}`);
-        counts.sound += 1;
-      } catch (error) {
-        if (!isRaftError(error, 'RAFT_STORAGE_CORRUPT')) throw error;
-        counts.corrupt += 1;
-      }
-    });
+  register(
+    `with ${name}, acknowledged data is either recovered or reported as corrupt @slow`,
+    (t) => {
+      const counts = { failed: 0, corrupt: 0, sound: 0 };
+      const property = fc.property(steps, fc.nat(), (list, seed) => {
+        const disk = new SimulatedDisk();
+        openFileStorage({ ...options, fileSystem: disk }).close();
+        const fileSystem = faultyOver(disk, {});
+        const storage = openFileStorage({ ...options, fileSystem });
+        fileSystem.faults = { ...faults, seed };
+        const { allowed, failure } = runUntilFailure(storage, list);
+        if (failure !== undefined) {
+          counts.failed += 1;
+          assertIsOver(storage, failure);
+        }
+        fileSystem.faults = {};
+        try {
+          const found = JSON.stringify(observe(openFileStorage({ ...options, fileSystem: disk })));
+          if (!allowed.some((state) => isAsGood(found, state)))
+            throw new Error(`found ${found}\nof ${allowed.join('\n')}`);
+          counts.sound += 1;
+        } catch (error) {
+          if (!isRaftError(error, 'RAFT_STORAGE_CORRUPT')) throw error;
+          counts.corrupt += 1;
+        }
+      });
 
-    t.notThrows(() => fc.assert(property, { numRuns }));
-    const isSilent = name === 'flipped bits' || name === 'misdirected writes';
-    t.true(isSilent ? counts.corrupt > enough : counts.failed > enough, JSON.stringify(counts));
-    t.true(counts.sound > enough, JSON.stringify(counts));
-  });
+      t.notThrows(() => fc.assert(property, { numRuns }));
+      const isSilent = name === 'flipped bits' || name === 'misdirected writes';
+      t.true(isSilent ? counts.corrupt > enough : counts.failed > enough, JSON.stringify(counts));
+      t.true(counts.sound > enough, JSON.stringify(counts));
+    },
+  );
 }
 
-/** Equal, or the same log behind an older snapshot: the newer one turned out damaged. */
+/** Whether the states are equal, or differ only by a fallback to an older snapshot. */
 function isAsGood(found: string, wanted: string): boolean {
   const [a, b] = [JSON.parse(found), JSON.parse(wanted)] as Observation[];
   if (a === undefined || b === undefined) return false;
@@ -163,7 +170,7 @@ function isAsGood(found: string, wanted: string): boolean {
   );
 }
 
-/** A failure has a code, and after it nothing is written and nothing acknowledged. */
+/** Asserts that the failure has an error code, and that every later call throws it again. */
 function assertIsOver(storage: Storage, failure: unknown): void {
   const isTyped =
     isRaftError(failure, 'RAFT_STORAGE_FAILED') || isRaftError(failure, 'RAFT_STORAGE_CORRUPT');
@@ -189,7 +196,7 @@ function assertIsOver(storage: Storage, failure: unknown): void {
   storage.close();
 }
 
-test('a sync that failed is not believed by the next incarnation: the data is written again', (t) => {
+test('after a failed sync, the restarted storage writes the data again instead of trusting the page cache', (t) => {
   const disk = new SimulatedDisk();
   const fileSystem = faultyOver(disk, {});
   const storage = openFileStorage({ ...options, fileSystem });
@@ -197,7 +204,7 @@ test('a sync that failed is not believed by the next incarnation: the data is wr
   fileSystem.faults = { errorChance: 1 };
   t.throws(() => storage.sync(() => t.fail()), { code: 'RAFT_STORAGE_FAILED' });
   fileSystem.faults = {};
-  // The cache keeps what was written and counts it as clean, as Linux does after a failed fsync.
+  // The page cache keeps the data and marks it clean, as Linux does after a failed fsync.
   const next = openFileStorage({ ...options, fileSystem });
   const { lastIndex } = next.log;
 
@@ -206,7 +213,7 @@ test('a sync that failed is not believed by the next incarnation: the data is wr
   t.is(openFileStorage({ ...options, fileSystem: disk }).log.lastIndex, lastIndex);
 });
 
-test('the disk is full when the next segment is made: a clear error, and the log stays whole', (t) => {
+test('a full disk while creating the next segment gives a clear ENOSPC error, and the log can still be opened', (t) => {
   const disk = new SimulatedDisk();
   const fileSystem = faultyOver(disk, {});
   const roomy = { ...options, logBytesMax: 65_536, entriesMax: 1_024 };

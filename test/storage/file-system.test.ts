@@ -1,3 +1,7 @@
+/**
+ * Tests `nodeFileSystem`, the storage's wrapper for the real file system: creating directories,
+ * permissions, symbolic links and special files.
+ */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +10,7 @@ import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-syste
 import { directoryOf } from '../support/directory.js';
 import { needing } from '../support/slow.js';
 
-test('a directory is made with those above it, and may be there already', (t) => {
+test('makeDirectory() creates missing parents, and succeeds if the directory already exists', (t) => {
   const path = join(directoryOf(t), 'a', 'b', 'c');
 
   nodeFileSystem.makeDirectory(path);
@@ -15,7 +19,7 @@ test('a directory is made with those above it, and may be there already', (t) =>
   t.true(statSync(path).isDirectory());
 });
 
-test('a file stays where a directory is wanted, there or above', (t) => {
+test('makeDirectory() fails if the path or one of its parents is a file', (t) => {
   const path = join(directoryOf(t), 'file');
   writeFileSync(path, 'text');
 
@@ -25,11 +29,11 @@ test('a file stays where a directory is wanted, there or above', (t) => {
 
 const onLinux = needing(process.platform === 'linux', test);
 
-onLinux('where no directory can be made there is an error, not a loop', (t) => {
+onLinux('makeDirectory() under /proc fails with ENOENT instead of looping forever', (t) => {
   t.throws(() => nodeFileSystem.makeDirectory('/proc/nothing/here'), { code: 'ENOENT' });
 });
 
-onLinux('only the owner can read files and directories that are made', (t) => {
+onLinux('new files and directories are accessible only to their owner', (t) => {
   const above = directoryOf(t);
   const before = process.umask(0);
   t.teardown(() => process.umask(before));
@@ -41,7 +45,7 @@ onLinux('only the owner can read files and directories that are made', (t) => {
   t.deepEqual(modes, [0o700, 0o700, 0o600]);
 });
 
-onLinux('a file that is made takes the place of a link, and does not follow it', (t) => {
+onLinux('creating a file replaces a symbolic link at its path instead of following it', (t) => {
   const directory = directoryOf(t);
   const [victim, path] = [join(directory, 'victim'), join(directory, 'next.wal')];
   writeFileSync(victim, 'precious');
@@ -57,7 +61,7 @@ onLinux('a file that is made takes the place of a link, and does not follow it',
   t.deepEqual(readdirSync(directory).sort(), ['next.wal', 'victim']);
 });
 
-onLinux('a FIFO or a device in place of a file is rejected without blocking', (t) => {
+onLinux('opening a FIFO or a device fails with EINVAL without blocking', (t) => {
   const fifo = join(directoryOf(t), 'fifo');
   execFileSync('mkfifo', [fifo]);
 

@@ -1,3 +1,4 @@
+/** Tests the on-disk storage on the real file system, mainly by running the conformance suite. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +17,7 @@ let directories = 0;
 
 process.on('exit', () => rmSync(root, { recursive: true, force: true }));
 
-/** Open since the last place was made: nobody closes what a killed process had open. */
+/** The files opened for the current test. A simulated crash does not close them. */
 const opened: OpenFile[] = [];
 const fileSystem: FileSystem = {
   ...nodeFileSystem,
@@ -28,14 +29,14 @@ const fileSystem: FileSystem = {
 };
 
 testConformance('file', (limits) => {
-  // Thousands of places would run into the limit of the process.
+  // Without this, the suite would exceed the process's limit on open files.
   for (const file of opened.splice(0)) file[Symbol.dispose]();
   directories += 1;
   const directory = join(root, String(directories));
   let last: Storage | undefined;
   return {
     open: () => {
-      // What was not synced may be lost; the suite speaks of what was.
+      // Unsynced data may be lost, and the suite checks only synced data.
       last?.sync(() => {});
       last = openFileStorage({
         fileSystem,
@@ -52,7 +53,7 @@ testConformance('file', (limits) => {
   };
 });
 
-test('a sync detects removed files, even right after a maintenance check', (t) => {
+test('sync() throws RAFT_STORAGE_LOST if the files were deleted, even right after a maintenance check', (t) => {
   const directory = join(root, 'removed');
   const storage = openFileStorage({ directory, directoryId: 7, nowMs: () => 1_000 });
   t.teardown(() => storage.abandon());
@@ -63,7 +64,7 @@ test('a sync detects removed files, even right after a maintenance check', (t) =
   t.throws(() => storage.sync(() => {}), { code: 'RAFT_STORAGE_LOST' });
 });
 
-test('snapshots do not pile up while nobody syncs the log', (t) => {
+test('only the two newest snapshot files are kept, even if the log is never synced', (t) => {
   const directory = join(root, 'snapshots');
   const storage = openFileStorage({ directory, directoryId: 7 });
   t.teardown(() => storage.close());

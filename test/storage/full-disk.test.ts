@@ -1,4 +1,7 @@
-/** A disk without room for one more segment: the log goes on in the one that it has. */
+/**
+ * Tests the on-disk log on a full or nearly full disk. The log preallocates its next segment (the
+ * spare segment) and keeps a ballast file, and it can delete both to make space for a snapshot.
+ */
 
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
@@ -13,11 +16,11 @@ const mebi = 2 ** 20;
 const segmentBytes = 4_096;
 const nextPath = '/node/next.wal';
 
-/** A disk of a size: only a write that makes a file longer needs room. */
+/** A disk with a fixed capacity. Only writes that extend a file need space. */
 class SmallDisk implements FileSystem {
   readonly disk = new SimulatedDisk();
   bytesMax = Number.POSITIVE_INFINITY;
-  /** Times that there was no room. */
+  /** The number of writes that failed for lack of space. */
   refusals = 0;
   readonly #sizes = new Map<string, number>();
   readonly exists = this.disk.exists.bind(this.disk);
@@ -47,7 +50,7 @@ class SmallDisk implements FileSystem {
     const more = Math.max(0, at + bytes.byteLength - file.size());
     if (taken + more > this.bytesMax) {
       this.refusals += 1;
-      // As an operating system does, which writes what it can.
+      // Write part of the data before failing, as an operating system does.
       file.write(bytes.subarray(0, 512), at);
       throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
     }
@@ -69,7 +72,10 @@ function open(fileSystem: FileSystem): Storage {
   });
 }
 
-/** Durable entries, with a tick after each; up to what was acknowledged. */
+/**
+ * Appends and syncs entries, with a maintenance tick after each. Returns the last acknowledged
+ * index.
+ */
 function fill(storage: Storage, count: number): number {
   let acknowledged = storage.log.lastIndex;
   for (let done = 0; done < count; done++) {
@@ -82,7 +88,7 @@ function fill(storage: Storage, count: number): number {
   return acknowledged;
 }
 
-/** How many go into the first segment where the disk has room for all. */
+/** Returns how many entries fit in the first segment. */
 function entriesOfOneSegment(): number {
   const small = new SmallDisk();
   const storage = open(small);
@@ -90,7 +96,7 @@ function entriesOfOneSegment(): number {
   return storage.log.lastIndex - 1;
 }
 
-test('a disk without space for the next segment fails the log only when that space is needed', (t) => {
+test('if the next segment does not fit on the disk, the log fails only once the current segment is full', (t) => {
   const small = new SmallDisk();
   const storage = open(small);
   small.bytesMax = 1.5 * segmentBytes;
@@ -129,7 +135,7 @@ test('a segment that did not fit leaves no partial file, and is created once the
   t.is(open(small.disk).log.lastIndex, 70);
 });
 
-test('a partially written next segment is not part of the log, however much of it exists', (t) => {
+test('after a power loss, a partially written next segment is not treated as part of the log', (t) => {
   const small = new SmallDisk();
   const storage = open(small);
   small.bytesMax = 1.5 * segmentBytes;
@@ -147,7 +153,7 @@ test('a partially written next segment is not part of the log, however much of i
   }
 });
 
-test('a long spare segment is given back, also if the newest one is at its end', (t) => {
+test('when disk space is scarce, a large spare segment is released, even if the current one is almost full', (t) => {
   const disk = new SimulatedDisk();
   const fileSystem = new FaultyFileSystem(disk, () => {});
   const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
@@ -172,7 +178,7 @@ test('a long spare segment is given back, also if the newest one is at its end',
   t.true(Math.max(...sizes) <= 2 * mebi, `${sizes}`);
 });
 
-/** A log of two segments, with a spare one and the ballast. */
+/** Opens a log with two segments, a spare segment and the ballast file, on a nearly full disk. */
 function openScarce(t) {
   const fileSystem = new FaultyFileSystem(new SimulatedDisk(), () => {});
   const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
@@ -193,7 +199,7 @@ for (const [what, snapshotMebi] of [
   ['ballast', 4.75],
   ['spare segment', 6.5],
 ]) {
-  test(`the space that the ${what} gave up is kept for the snapshot, however long that takes`, (t) => {
+  test(`space freed from the ${what} stays available for the snapshot, however long that takes`, (t) => {
     const { fileSystem, storage, maintain } = openScarce(t);
     fileSystem.faults = { freeBytes: 4 * mebi };
     const bytes = new Uint8Array(snapshotMebi * mebi);
@@ -221,7 +227,7 @@ test('a snapshot from the leader that never finishes does not prevent creating a
   t.true(fileSystem.exists(nextPath));
 });
 
-test('the log gets the space that it needs during a long snapshot', (t) => {
+test('the log can still reserve the space that it needs while a long snapshot is in progress', (t) => {
   const { fileSystem, storage, maintain } = openScarce(t);
   fileSystem.faults = { freeBytes: 4 * mebi };
   storage.disk.makeSpace(6.5 * mebi);

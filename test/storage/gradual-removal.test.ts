@@ -1,3 +1,7 @@
+/**
+ * Tests `GradualRemoval`, which frees a large deleted file by truncating it a few megabytes at a
+ * time, so that the deletion does not stall other syncs on the disk.
+ */
 import {
   closeSync,
   fstatSync,
@@ -22,7 +26,7 @@ function largeFile(directory: string, name: string): string {
   return path;
 }
 
-test('a removed file is shortened, but not one that stays or has a hard link', async (t) => {
+test('a deleted file is truncated, but a file that was kept or has another hard link is not', async (t) => {
   const [directory, backup] = [directoryOf(t), join(directoryOf(t), 'backup')];
   const gone = largeFile(directory, 'gone');
   const linked = largeFile(directory, 'linked');
@@ -45,7 +49,7 @@ test('a removed file is shortened, but not one that stays or has a hard link', a
   t.deepEqual(sizes, [4, 20, 20]);
 });
 
-test('a removal that fails harms no file, and one of a lost directory still runs', async (t) => {
+test('a failed removal truncates no file, and the removal is still attempted if the directory is missing', async (t) => {
   const directory = directoryOf(t);
   const path = largeFile(directory, 'stays');
   const fail = () => Promise.reject(new Error('no majority'));
@@ -58,7 +62,7 @@ test('a removal that fails harms no file, and one of a lost directory still runs
   t.is(statSync(path).size, 20 * mib);
 });
 
-test('closing does not wait for the steps', async (t) => {
+test('close() does not wait for the remaining truncation steps', async (t) => {
   const directory = directoryOf(t);
   const path = largeFile(directory, 'gone');
   const witness = openSync(path, 'r');
@@ -71,7 +75,7 @@ test('closing does not wait for the steps', async (t) => {
   t.is(fstatSync(witness).size, 16 * mib, 'only the first step was made');
 });
 
-test('a held file is freed by as much as the budget allows, one step at a time', async (t) => {
+test('free() truncates a deleted file by the given number of bytes, one step at a time', async (t) => {
   const path = largeFile(directoryOf(t), 'gone');
   const witness = openSync(path, 'r');
   t.teardown(() => closeSync(witness));

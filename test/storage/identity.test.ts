@@ -1,3 +1,7 @@
+/**
+ * Tests `identity.json`, which binds a data directory to one node and records the names of its
+ * state machines.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -54,7 +58,7 @@ const pairs: readonly (readonly [MachineNames, MachineNames, string])[] = [
 
 for (const [owner, comer, expected] of pairs) {
   const [had, has] = [owner, comer].map((machines) => JSON.stringify(machines));
-  test(`a directory with the machines ${had} is opened with ${has}: ${expected}`, (t) => {
+  test(`opening a directory that has the state machines ${had} with ${has} gives ${expected}`, (t) => {
     const directory = bootstrappedDirectory(t);
     t.is(claims(directory, owner), 'taken');
     const before = readIdentity(nodeFileSystem, directory);
@@ -66,7 +70,7 @@ for (const [owner, comer, expected] of pairs) {
   });
 }
 
-test('an identity of a format that is not known is not claimed', (t) => {
+test('an identity file in an unknown, newer format is rejected with RAFT_STORAGE_NEWER', (t) => {
   const directory = bootstrappedDirectory(t);
   const path = join(directory, 'identity.json');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 41'));
@@ -74,7 +78,7 @@ test('an identity of a format that is not known is not claimed', (t) => {
   t.is(claims(directory, none), 'RAFT_STORAGE_NEWER');
 });
 
-test('an identity with a bit flipped anywhere says what it said, or is named as damaged @slow', (t) => {
+test('an identity file with any one bit flipped is either read unchanged or reported as corrupt @slow', (t) => {
   const disk = new SimulatedDisk();
   const nodes = ['n1', 'n2', 'n3'];
   disk.makeDirectory('/n1');

@@ -1,4 +1,8 @@
-/** Looking into a directory: while it is written, or where something is missing. */
+/**
+ * Tests verifying and rebuilding a node's data directory (`balsa log verify` and `balsa log
+ * rebuild`), including while it is being written or when its files are missing or belong to another
+ * node.
+ */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { directoryIdOf, writeIdentity } from '../../src/storage/directory/identity.js';
@@ -17,7 +21,7 @@ import { makeEntry } from './model.js';
 
 const nodes = ['n1', 'n2', 'n3'];
 
-/** The directory of a node with a log of several small segments. */
+/** Creates a node's directory with a log of several small segments. */
 function nodeIn(root: string, nodeId: string, clusterId = 'abc'): string {
   const directory = join(root, nodeId);
   mkdirSync(directory);
@@ -50,7 +54,7 @@ test('a log that rolls over and drops its oldest part while being read is not se
   });
   let index = storage.log.lastIndex;
   let steps = 0;
-  /** Does what a node does, between any two calls of the reader. */
+  /** Appends, snapshots and trims like a running node, each time the reader opens a file. */
   const goOn = (): void => {
     steps += 1;
     if (steps > 60) return;
@@ -93,7 +97,7 @@ test('a log that rolls over and drops its oldest part while being read is not se
 });
 
 soak(
-  'balsa log verify: 0 for a sound log, 1 for a lost or strange one, 2 for no directory',
+  'balsa log verify exits with 0 for a valid log, 1 for a lost or foreign log, and 2 for an invalid directory',
   async (t) => {
     const root = directoryOf(t);
     const [n1, n2, n3] = nodes.map((node) => nodeIn(root, node)) as [string, string, string];
@@ -120,7 +124,7 @@ soak(
   },
 );
 
-test('a log that is marked as that of another node is not opened: its votes are not ours', (t) => {
+test('opening a log that belongs to another node throws RAFT_STORAGE_CORRUPT', (t) => {
   const directory = nodeIn(directoryOf(t), 'n1');
 
   const open = (): unknown =>
@@ -132,7 +136,7 @@ test('a log that is marked as that of another node is not opened: its votes are 
   });
 });
 
-test('rebuild overwrites neither one of the others nor the directory of another node', async (t) => {
+test('a rebuild is rejected if its target is also a source, or if a directory belongs to another cluster', async (t) => {
   const root = directoryOf(t);
   const [n1, n2, n3] = nodes.map((node) => nodeIn(root, node)) as [string, string, string];
   const foreign = join(root, 'foreign');

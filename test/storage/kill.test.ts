@@ -1,6 +1,8 @@
 /**
- * Every way to die. All stores of the storage go through `SharedMemory`; here each of them, and the
- * middle of each copy, takes a picture of the memory, as a killed thread would leave it.
+ * Tests that the in-memory storage stays consistent when its thread is killed at any point. All its
+ * writes go through `SharedMemory`. After each write, and in the middle of each copy, these tests
+ * capture the memory as a killed thread would leave it. A "pitfall" is a numbered category of bugs
+ * in docs/internals/mutation-tests.md.
  */
 
 import { once } from 'node:events';
@@ -67,12 +69,12 @@ function copyBuffers(buffers: MemoryStorageBuffers): MemoryStorageBuffers {
   };
 }
 
-/** What a storage shows, each kind of step being able to change a part of it only. */
+/** Returns the observable state of a storage as a string. */
 function shown(storage: Storage): string {
   return JSON.stringify(observe(storage));
 }
 
-/** A storage that came back must also work: it takes an entry, and gives room when asked. */
+/** Asserts that a recovered storage still works: it can take a snapshot, trim and append. */
 function assertUsable(storage: Storage): void {
   const term = storage.log.termAt(storage.log.lastIndex) ?? 0;
   const index = storage.log.lastIndex + 1;
@@ -110,7 +112,7 @@ function killAtEveryStore(list: readonly Step[]): number {
   return deaths;
 }
 
-test('a kill at any store leaves the log before, without its conflicts, or after @slow', (t) => {
+test('a kill after any memory write leaves the old log, the new log, or the old one without its conflicting entries @slow', (t) => {
   let deaths = 0;
   const property = fc.property(steps, (list) => {
     deaths += killAtEveryStore(list);
@@ -120,7 +122,7 @@ test('a kill at any store leaves the log before, without its conflicts, or after
   t.true(deaths > 5_000, `${deaths} deaths`);
 });
 
-test('a kill between term and vote leaves the old pair or the new one (pitfalls 1 and 2)', (t) => {
+test('a kill while saving the term and vote leaves either the old pair or the new one (pitfalls 1 and 2)', (t) => {
   const { memory, storage } = film();
   storage.saveHardState({ currentTerm: 4, votedFor: 'n1' });
   memory.pictures = [];
@@ -135,7 +137,7 @@ test('a kill between term and vote leaves the old pair or the new one (pitfalls 
   t.true(pairs.length >= 4);
 });
 
-test('a kill never leaves a snapshot ahead of the log, nor a trimmed hole (pitfall 19)', (t) => {
+test('a kill never leaves a snapshot beyond the end of the log, or a gap before its start (pitfall 19)', (t) => {
   const { memory, storage } = film();
   storage.append([makeEntry(1, 1), makeEntry(2, 1), makeEntry(3, 1)]);
   memory.pictures = [];
@@ -152,8 +154,9 @@ test('a kill never leaves a snapshot ahead of the log, nor a trimmed hole (pitfa
   }
 });
 
-// Real threads: the pictures above trust that a killed thread stops between two stores; this looks.
-test('a worker that is killed while it appends leaves a whole log and its newest vote @slow', async (t) => {
+// The tests above assume that a killed thread stops between two writes. This one uses a real
+// thread.
+test('a worker that is killed while it appends leaves an intact log and its newest vote @slow', async (t) => {
   const buffers = createMemory({ logBytesMax: 65_536, entryBytesMax: 1_024, entriesMax: 64 });
   const progress = new SharedArrayBuffer(4);
   for (let round = 0; round < 8; round++) {

@@ -1,3 +1,8 @@
+/**
+ * Tests the in-memory storage, which keeps a node's log in segments of shared memory, and runs the
+ * conformance suite on it. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { createMemory, openMemoryStorage, type StoredPayload } from '../../src/storage/index.js';
 import { boundsLocation } from '../../src/storage/memory/layout.js';
@@ -17,7 +22,7 @@ testConformance('memory', (limits) => {
 
 const mebi = 1_024 * 1_024;
 
-test('memory follows what is live, not the limit: the lowest free segment is taken', (t) => {
+test('memory use depends on the live entries, not on logBytesMax, because free segments are reused', (t) => {
   const buffers = createMemory({ logBytesMax: 64 * mebi });
   const storage = openMemoryStorage(buffers);
   const payload = new Uint8Array(mebi);
@@ -37,7 +42,7 @@ test('memory follows what is live, not the limit: the lowest free segment is tak
   t.true(storage.usage.logBytes <= 8 * mebi);
 });
 
-test('a payload never crosses a segment', (t) => {
+test('a payload never spans two segments', (t) => {
   const segmentBytes = 64;
   const storage = openMemoryStorage(
     createMemory({ logBytesMax: 16 * segmentBytes, segmentBytes, entryBytesMax: 60 }),
@@ -58,7 +63,7 @@ test('an entry longer than entryBytesMax is rejected', (t) => {
   t.is(storage.append([makeEntry(1, 1, 100)]), 'ok');
 });
 
-test('a payload cursor is reused and shares its bytes', (t) => {
+test('payload() reuses one result object, which points into the shared memory without copying', (t) => {
   const storage = openMemoryStorage(createMemory());
   storage.append([makeEntry(1, 1, 3), makeEntry(2, 1, 4)]);
 
@@ -70,7 +75,7 @@ test('a payload cursor is reused and shares its bytes', (t) => {
   t.true(second.bytes.buffer instanceof SharedArrayBuffer);
 });
 
-test('the switch of a record works on when its sequence number passes 2^31 (pitfall 44)', (t) => {
+test('the term, vote and log bounds are still saved correctly when their sequence number passes 2^31 (pitfall 44)', (t) => {
   const buffers = createMemory();
   new Int32Array(buffers.control).fill(2 ** 31 - 3, 0, 2);
 
@@ -85,7 +90,7 @@ test('the switch of a record works on when its sequence number passes 2^31 (pitf
   }
 });
 
-test('no two held entries share a row when indexes pass 2^32 (pitfall 44)', (t) => {
+test('entries get distinct rows in the index table when their indexes pass 2^31 and 2^32 (pitfall 44)', (t) => {
   const entriesMax = 7;
   for (const start of [2 ** 31 - 5, 2 ** 32 - 5]) {
     const storage = openMemoryStorage(createMemory({ entriesMax }));
@@ -98,7 +103,7 @@ test('no two held entries share a row when indexes pass 2^32 (pitfall 44)', (t) 
   }
 });
 
-test('an id that is too long for the stored vote is rejected', (t) => {
+test('a vote for a node id longer than 64 bytes is rejected', (t) => {
   const storage = openMemoryStorage(createMemory());
   storage.saveHardState({ currentTerm: 1, votedFor: 'n'.repeat(64) });
 
@@ -107,7 +112,7 @@ test('an id that is too long for the stored vote is rejected', (t) => {
   t.is(storage.log.hardState.votedFor?.length, 64);
 });
 
-test('buffers that were not written by a storage are rejected', (t) => {
+test('opening buffers with corrupt index rows or log bounds throws RAFT_STORAGE_CORRUPT', (t) => {
   const create = (): ReturnType<typeof createMemory> => {
     const buffers = createMemory({ entriesMax: 8 });
     openMemoryStorage(buffers).append([makeEntry(1, 1), makeEntry(2, 2), makeEntry(3, 3)]);
@@ -118,7 +123,7 @@ test('buffers that were not written by a storage are rejected', (t) => {
   t.is(openMemoryStorage(create()).log.lastIndex, 3);
   for (const cell of [4, 5, 6]) {
     const damaged = create();
-    // The index, the term and the address in the row of entry 1, or its neighbour's.
+    // These cells hold the index, the term and the address in one entry's row.
     new Float64Array(damaged.rows)[cell] = 2 ** 40;
     t.throws(() => openMemoryStorage(damaged), corrupt, `cell ${cell}`);
   }
@@ -155,7 +160,7 @@ for (const [option, value] of [
   ['segmentBytes', mebi + 4],
   ['segmentBytes', 256 * mebi],
 ] as const) {
-  test(`createMemory rejects ${option} ${value}`, (t) => {
+  test(`createMemory() rejects ${option}: ${value} with RAFT_INVALID_OPTION`, (t) => {
     const error = t.throws(() => createMemory({ [option]: value }), {
       code: 'RAFT_INVALID_OPTION',
     });
@@ -164,7 +169,7 @@ for (const [option, value] of [
   });
 }
 
-test('the log takes whole segments, at least two, and any entry fits one of them', (t) => {
+test('the log consists of at least two whole segments, each large enough for any entry', (t) => {
   for (const options of [
     { logBytesMax: 2 * mebi },
     { logBytesMax: 5_000, entryBytesMax: 100 },

@@ -1,8 +1,6 @@
 /**
- * The simplest storage that can be right, to compare the real ones with: arrays, and no limits.
- *
- * With it come random steps that keep the rules of `Storage` whatever state they meet, so that a
- * property can take any list of them.
+ * Provides a simple reference model of a `Storage`, with plain arrays and no limits. Also provides
+ * random steps that are valid in any state, so that a property test can run any sequence of them.
  */
 
 import fc from 'fast-check';
@@ -10,7 +8,7 @@ import type { Entry, HardState } from '../../src/raft/message.js';
 import type { Snapshot, Storage, StorageResult } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
 
-/** Everything that a storage shows, as plain data: two storages are equal when these are. */
+/** The observable state of a storage, as plain data that can be compared. */
 export interface Observation {
   readonly hardState: HardState;
   readonly firstIndex: number;
@@ -39,7 +37,7 @@ export function observe(storage: Storage): Observation {
   };
 }
 
-/** A log as arrays. Its methods do what `Storage` says of the methods with the same names. */
+/** An array-based log. Its methods behave like the `Storage` methods with the same names. */
 export class StorageModel {
   hardState: HardState = { currentTerm: 0 };
   snapshot: Snapshot = { index: 0, term: 0, bytes: new Uint8Array() };
@@ -103,7 +101,7 @@ export class StorageModel {
   }
 }
 
-/** A step in words that fit any state; `perform` makes a call of it. */
+/** An operation that is described relative to the current state. `perform` turns it into a call. */
 export type Step =
   | { readonly kind: 'vote'; readonly termStep: number; readonly votedFor: string }
   | {
@@ -120,7 +118,7 @@ export type Step =
       readonly size: number;
     };
 
-/** Steps that visit all corners of a storage of a few hundred bytes. */
+/** Generates steps that cover the edge cases of a storage of a few hundred bytes. */
 export const steps: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(
     fc.record({
@@ -149,9 +147,9 @@ export const steps: fc.Arbitrary<Step[]> = fc.array(
 );
 
 /**
- * Does one step to both. The model follows only if the storage said `ok`.
- * `meanwhile` is the model as a crash in the middle of the step may leave it, where that is a third
- * state beside before and after: an append that takes conflicting entries away.
+ * Performs a step on the storage, and on the model too if the storage returns `ok`. `meanwhile` is
+ * the state that a crash in the middle of the step may leave. It differs from both the old and the
+ * new state only for an append that removes conflicting entries.
  */
 export function perform(
   step: Step,
@@ -193,7 +191,7 @@ export const endlessStorage = {
   beginSnapshot: () => ({ write: yes, finish: yes }),
 } as unknown as Storage;
 
-/** An entry whose bytes say which one it is. */
+/** Builds an entry whose payload is derived from its index and term. */
 export function makeEntry(index: number, term: number, size = 16): Entry {
   const payload = Uint8Array.from({ length: size }, (_, at) => (index * 31 + term * 7 + at) & 0xff);
   return { index, term, kind: size === 0 ? 'noop' : 'command', byteLength: size, payload };

@@ -1,6 +1,7 @@
 /**
- * Power loss at every write boundary: after each change of a simulated disk the power is cut, in
- * three ways, and what was synced before must be found again.
+ * Tests that the on-disk storage keeps all synced data after a power loss at any write. After each
+ * change to a simulated disk, the power is cut with none, all or some of the unsynced sectors
+ * surviving. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 
 import test from 'ava';
@@ -36,7 +37,7 @@ function open(fileSystem: SimulatedDisk): Storage {
   return openFileStorage({ ...options, fileSystem });
 }
 
-/** States that may be found: everything since the last sync, in order, or the one of that sync. */
+/** The states that recovery may find: the one at the last sync, or any later one. */
 class Expected {
   allowed: string[] = [];
 
@@ -49,7 +50,7 @@ class Expected {
   }
 }
 
-/** An append reaches the log entry by entry; each beginning of it is a state of its own. */
+/** An append is written entry by entry, so each prefix of it is a possible state. */
 function allowPrefixes(expected: Expected, before: StorageModel, after: StorageModel): void {
   for (let index = before.firstIndex; index < after.lastIndex; index++) {
     const part = after.copy();
@@ -64,7 +65,9 @@ interface Cut {
   readonly allowed: readonly string[];
 }
 
-/** Performs the steps with a sync after every `syncEvery`-th; films the disk at each change. */
+/**
+ * Performs the steps with a sync after every `syncEvery` steps, and copies the disk at each change.
+ */
 function film(list: readonly Step[], syncEvery: number): Cut[] {
   const disk = new SimulatedDisk();
   let storage = open(disk);
@@ -75,7 +78,7 @@ function film(list: readonly Step[], syncEvery: number): Cut[] {
   disk.onChange = () => cuts.push({ disk: disk.clone(), allowed: [...expected.allowed] });
   for (const [at, step] of list.entries()) {
     const after = model.copy();
-    // What the step may leave is known before it begins: the disk changes in its middle.
+    // Compute the possible states first, because the disk changes in the middle of the step.
     const rehearsal = rehearse(step, model);
     allowPrefixes(expected, model, rehearsal);
     perform(step, storage, after);
@@ -95,7 +98,7 @@ function film(list: readonly Step[], syncEvery: number): Cut[] {
   return cuts;
 }
 
-/** The model after the step, had the storage room for it. */
+/** Returns the model after the step, assuming that the storage has enough space. */
 function rehearse(step: Step, model: StorageModel): StorageModel {
   const copy = model.copy();
   perform(step, endlessStorage, copy);
@@ -110,7 +113,7 @@ function assertFound({ disk, allowed }: Cut, survival: Survival, seed: number): 
 }
 
 for (const survival of ['none', 'all', 'some'] as const) {
-  test(`power lost at any write, ${survival} of the unsynced sectors kept: what was synced is there @slow`, (t) => {
+  test(`synced data survives a power loss at any write, when ${survival} of the unsynced sectors are kept @slow`, (t) => {
     let cutsSeen = 0;
     const property = fc.property(
       steps,
@@ -134,7 +137,7 @@ for (const survival of ['none', 'all', 'some'] as const) {
   });
 }
 
-test('a second loss of power while the first is being recovered from loses nothing more', (t) => {
+test('a second power loss during recovery loses nothing more', (t) => {
   const disk = new SimulatedDisk();
   const storage = open(disk);
   storage.saveHardState({ currentTerm: 3, votedFor: 'n2' });
@@ -159,7 +162,7 @@ test('a second loss of power while the first is being recovered from loses nothi
   }
 });
 
-test('what lay behind a torn tail never comes back, even where a later record would join it', (t) => {
+test('records after a torn write never reappear, even if a new record ends exactly where they start', (t) => {
   const large = { ...options, entryBytesMax: 1_024, logBytesMax: 16_384, segmentBytes: 16_384 };
   let torn = 0;
   for (const seed of seedsOf('torn tails', { quick: 60, full: 120, first: 0 })) {
@@ -184,7 +187,7 @@ test('what lay behind a torn tail never comes back, even where a later record wo
   t.true(torn > 10, `${torn} torn tails`);
 });
 
-test('a configuration, and all before it, is durable under every policy', (t) => {
+test("a configuration entry and everything before it are durable, even with syncPolicy 'none'", (t) => {
   const fileSystem = new SimulatedDisk();
   const storage = openFileStorage({ ...options, fileSystem, syncPolicy: 'none' });
   storage.saveHardState({ currentTerm: 1 });
@@ -197,7 +200,7 @@ test('a configuration, and all before it, is durable under every policy', (t) =>
   t.is(openFileStorage({ ...options, fileSystem }).log.lastIndex, 2);
 });
 
-test('files go only once the record that makes them useless is durable (pitfall 19)', (t) => {
+test('old files are deleted only after the record that makes them obsolete is durable (pitfall 19)', (t) => {
   const roomy = { ...options, logBytesMax: 16_384, entriesMax: 64 };
   const disk = new SimulatedDisk();
   const storage = openFileStorage({ ...roomy, fileSystem: disk });
@@ -230,7 +233,7 @@ test('files go only once the record that makes them useless is durable (pitfall 
 });
 
 for (const syncPolicy of ['always', 'none'] as const) {
-  test(`an idle storage removes obsolete files, and a power loss meanwhile spares the fallback: ${syncPolicy}`, (t) => {
+  test(`an idle storage deletes obsolete files, and a power loss meanwhile keeps the fallback snapshot usable (${syncPolicy})`, (t) => {
     const roomy = { ...options, logBytesMax: 16_384, entriesMax: 64, syncPolicy };
     const disk = new SimulatedDisk();
     const storage = openFileStorage({ ...roomy, fileSystem: disk });
@@ -274,7 +277,7 @@ for (const syncPolicy of ['always', 'none'] as const) {
   });
 }
 
-test('a damaged snapshot is replaced by the one before it and the log behind', (t) => {
+test('if the newest snapshot is corrupt, recovery uses the previous one and the log, and fails if both are corrupt', (t) => {
   const roomy = { ...options, logBytesMax: 16_384, entriesMax: 64 };
   const disk = new SimulatedDisk();
   const storage = openFileStorage({ ...roomy, fileSystem: disk });
@@ -309,7 +312,7 @@ test('a damaged snapshot is replaced by the one before it and the log behind', (
   );
 });
 
-test('power loss around a vote keeps the old or new term and vote, and any acknowledged one (pitfalls 1, 2)', (t) => {
+test('a power loss while voting keeps a matching term and vote, and never loses an acknowledged vote (pitfalls 1, 2)', (t) => {
   const disk = new SimulatedDisk();
   const storage = open(disk);
   storage.saveHardState({ currentTerm: 4, votedFor: 'n1' });
@@ -350,7 +353,7 @@ for (const [syncPolicy, lostMsMax] of [
   ['interval', 100 + 10],
   ['none', Number.POSITIVE_INFINITY],
 ] as const) {
-  test(`under ${syncPolicy} the power takes at most what was written in ${lostMsMax} ms, and no vote`, (t) => {
+  test(`with syncPolicy '${syncPolicy}', a power loss loses at most ${lostMsMax} ms of writes, and never a vote`, (t) => {
     const disk = new SimulatedDisk();
     let nowMs = 0;
     const policy = { syncPolicy, intervalMs: 100, nowMs: () => nowMs };
@@ -379,7 +382,7 @@ for (const [syncPolicy, lostMsMax] of [
   });
 }
 
-test('power lost at any write while a storage shrinks for its close: nothing is lost @slow', (t) => {
+test('a power loss at any write while the storage shrinks its files before closing loses nothing @slow', (t) => {
   const { segmentBytes: _, ...growing } = options;
   const disk = new SimulatedDisk();
   const storage = openFileStorage({ ...growing, fileSystem: disk });

@@ -1,3 +1,8 @@
+/**
+ * Tests `QueuedFileSystem`, which runs syncs on the thread pool and queues later operations behind
+ * them, so that a thread never blocks on the disk. A draft is a temporary file that is renamed once
+ * it is complete.
+ */
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -30,7 +35,7 @@ function openQueued(
   return { directory, queue, storage };
 }
 
-test('what was acknowledged is there after a kill at any moment, through segments and snapshots @slow', async (t) => {
+test('acknowledged entries survive a kill at a random moment, across new segments and snapshots @slow', async (t) => {
   const prng = new Prng('kills');
   for (let round = 0; round < 20; round += 1) {
     const { directory, queue, storage } = openQueued(t);
@@ -59,7 +64,7 @@ test('what was acknowledged is there after a kill at any moment, through segment
 });
 
 test.serial(
-  'no call waits for the disk, and many pending syncs are coalesced into one',
+  'no call blocks on the disk, and many pending syncs are coalesced into one',
   async (t) => {
     const { queue, storage } = openQueued(t);
     await queue.settled();
@@ -95,7 +100,7 @@ test.serial(
   },
 );
 
-test('whenDone reports an earlier error of the queue', async (t) => {
+test('whenDone() reports the error of an earlier queued operation', async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem();
   queue.syncDirectory(directory);
@@ -105,7 +110,7 @@ test('whenDone reports an earlier error of the queue', async (t) => {
   t.like(await new Promise((resolve) => queue.whenDone(resolve)), { code: 'ENOENT' });
 });
 
-test('a sync that cannot begin leaves the queue free', (t) => {
+test('a sync of a missing directory throws, and leaves the queue idle', (t) => {
   const queue = new QueuedFileSystem();
 
   t.throws(() => queue.syncDirectory(`${directoryOf(t)}/missing`), { code: 'ENOENT' });
@@ -126,7 +131,7 @@ test('a sync fails immediately if the queue never opened its file', async (t) =>
   t.true(queue.isIdle);
 });
 
-test.serial('readAhead reads and closes each file, and skips directories', async (t) => {
+test.serial('readAhead() reads and closes each file, and skips directories', async (t) => {
   const directory = directoryOf(t);
   fs.mkdirSync(`${directory}/a`);
   for (const name of ['b', 'c']) fs.writeFileSync(`${directory}/${name}`, Buffer.alloc(2 ** 21));
@@ -148,7 +153,7 @@ test.serial('readAhead reads and closes each file, and skips directories', async
   t.deepEqual(unread, [0, 0]);
 });
 
-test('a file whose rename waits in the queue keeps its space on a disk that is made full', async (t) => {
+test('with an injected full disk, a file whose rename is still queued keeps its allocated space', async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem(['draft']);
   const disk = new FaultyFileSystem(queue, () => {});
@@ -171,7 +176,7 @@ test('a file whose rename waits in the queue keeps its space on a disk that is m
   await queue.flush();
 });
 
-test('a draft whose rename waits in the queue gives no space to the next draft', async (t) => {
+test('with an injected full disk, a draft whose rename is still queued frees no space when its name is reused', async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem(['draft']);
   const disk = new FaultyFileSystem(queue, () => {});
@@ -191,7 +196,7 @@ test('a draft whose rename waits in the queue gives no space to the next draft',
   await t.notThrowsAsync(queue.flush());
 });
 
-test('a snapshot can be read while its rename waits in the queue, also behind another', async (t) => {
+test("a snapshot can be read while its rename is still queued, even behind another snapshot's rename", async (t) => {
   const { queue, storage } = openQueued(t, draftNames);
   const read = (index) => storage.snapshots.part({ index, term: 1 }, 0, 100)?.bytes.toString();
   const seen = [];

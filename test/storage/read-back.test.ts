@@ -1,4 +1,7 @@
-/** An open storage proves that its files can be read and written. */
+/**
+ * Tests `Storage.verify()`, which checks in small steps that a running node's files can still be
+ * read and written.
+ */
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
@@ -40,7 +43,7 @@ function fails(work: () => unknown): boolean {
   }
 }
 
-test('verify finds each flipped bit that would keep the next start from reading', (t) => {
+test('verify() detects every flipped bit that would make the next startup fail', (t) => {
   const { disk, storage } = filled();
   let found = 0;
 
@@ -63,7 +66,7 @@ test('verify finds each flipped bit that would keep the next start from reading'
   t.notThrows(() => [...storage.verify()]);
 });
 
-test('verify reads in small steps, while the log grows and is trimmed', (t) => {
+test('verify() reads in small steps, and tolerates appends and trims between them', (t) => {
   const { storage } = filled({ segmentBytes: 2 ** 20, count: 12, byteLength: 200_000 });
   const steps = [...storage.verify()].length;
 
@@ -77,7 +80,7 @@ test('verify reads in small steps, while the log grows and is trimmed', (t) => {
   t.true(steps >= 12);
 });
 
-test('a file that is removed and emptied while verify reads it is not reported as corrupt', (t) => {
+test('a file that is deleted and zeroed while verify() reads it is not reported as corrupt', (t) => {
   const sizes = { segmentBytes: 2 ** 20, count: 12, byteLength: 200_000 };
   const { disk, storage } = filled(sizes);
   const steps = storage.verify();
@@ -98,7 +101,7 @@ test('a file that is removed and emptied while verify reads it is not reported a
   t.notThrows(() => [...steps]);
 });
 
-test('a snapshot is not opened again once its removal has been asked for', (t) => {
+test('a snapshot is no longer readable once its deletion was requested, even if the file still exists', (t) => {
   const { fileSystem, storage } = filled();
   fileSystem.remove = () => {};
 
@@ -112,14 +115,14 @@ test('a snapshot is not opened again once its removal has been asked for', (t) =
   );
 });
 
-test('verify fails if the disk takes no write', (t) => {
+test('verify() throws RAFT_STORAGE_FAILED if the disk rejects writes', (t) => {
   const { fileSystem, storage } = filled();
   fileSystem.faults = { fullChance: 1 };
 
   t.throws(() => [...storage.verify()], { code: 'RAFT_STORAGE_FAILED' });
 });
 
-test('an entry cannot be read from a segment that was cut short after its recovery', (t) => {
+test('reading an entry throws RAFT_STORAGE_CORRUPT if its segment was truncated after recovery', (t) => {
   const { disk, storage } = filled();
   storage.close();
   const { wal } = recoverState(disk, directory);

@@ -1,3 +1,7 @@
+/**
+ * Tests `Segments`, the allocator that places the payloads of the in-memory log in fixed-size
+ * segments.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { footprint } from '../../src/storage/memory/layout.js';
@@ -12,7 +16,7 @@ interface Held {
   readonly byteLength: number;
 }
 
-/** The segments that hold something, by looking at everything. */
+/** Returns the segments that are in use, by brute force. */
 function usedSegments(held: readonly Held[]): Set<number> {
   return new Set(held.map(({ start }) => Math.floor(start / segmentBytes)));
 }
@@ -25,7 +29,7 @@ function keptTail(
   return tail && { index: tail.index, end: tail.start + footprint(tail.byteLength) };
 }
 
-/** Checks a new place against all that is held, and against the rule "lowest free one first". */
+/** Checks that a new payload overlaps no other, and that the lowest free segment was used. */
 function assertPlaced(held: readonly Held[], { index, start, byteLength }: Held): void {
   const end = start + footprint(byteLength);
   const segment = Math.floor(start / segmentBytes);
@@ -52,7 +56,7 @@ const operations = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('payloads never overlap, cross a segment, or keep a segment that holds nothing', (t) => {
+test('under random operations, payloads never overlap or span segments, and empty segments are freed', (t) => {
   const property = fc.property(operations, (list) => {
     let segments = new Segments({ logBytes, segmentBytes });
     let held: Held[] = [];
@@ -82,7 +86,7 @@ test('payloads never overlap, cross a segment, or keep a segment that holds noth
   t.notThrows(() => fc.assert(property, { numRuns: 400 }));
 });
 
-test('payloads fit as long as there are segments for them, and only then', (t) => {
+test('fits() is true exactly when there are enough free segments for the payloads', (t) => {
   const segments = new Segments({ logBytes, segmentBytes });
   const payloads = (count: number): { byteLength: number }[] =>
     new Array(count).fill({ byteLength: 33 });
@@ -104,7 +108,7 @@ test('an empty payload gets a distinct position', (t) => {
   t.not(segments.place(1, 0), segments.place(2, 0));
 });
 
-test('a segment is free once what it still holds after a truncation is trimmed', (t) => {
+test('a segment is freed once the entries that remain in it after a truncation are trimmed', (t) => {
   const segments = new Segments({ logBytes, segmentBytes });
   const start = segments.place(1, 8);
   segments.place(2, 8);

@@ -1,6 +1,6 @@
 /**
- * A process that is killed at any instruction, again and again, on one directory: what it had said
- * to be durable is there.
+ * Tests that the on-disk storage keeps everything that it reported as durable, when a real process
+ * is repeatedly killed with SIGKILL while it writes to one directory.
  */
 
 import { spawn } from 'node:child_process';
@@ -24,7 +24,9 @@ interface Word {
   readonly snapshotIndex: number;
 }
 
-/** Lets a process write, kills it after so many words, and gives the last whole one. */
+/**
+ * Runs the writer, kills it after it has printed `words` lines, and returns the last complete one.
+ */
 async function writeUntilKilled(directory: string, words: number): Promise<Word> {
   const child = spawn(process.execPath, [writer, directory], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -49,7 +51,7 @@ function assertKept(storage: Storage, word: Word): void {
   if (hardState.currentTerm < word.term || !isVoteRight) {
     throw new Error(`term ${hardState.currentTerm}, ${hardState.votedFor} after ${word.term}`);
   }
-  // Entries that the next turn was about to replace may be gone already.
+  // Entries that the writer was about to replace may already be gone.
   if (lastIndex < word.lastIndex - 2 || snapshotIndex < word.snapshotIndex) {
     throw new Error(`${snapshotIndex}, ${lastIndex} after ${JSON.stringify(word)}`);
   }
@@ -62,7 +64,7 @@ function assertKept(storage: Storage, word: Word): void {
   if (snapshot?.bytes.some((byte) => byte !== snapshot.index % 256)) throw new Error('snapshot');
 }
 
-test(`a process that is killed ${kills} times in the middle of writes loses nothing @slow`, async (t) => {
+test(`a process that is killed ${kills} times in the middle of writing loses no synced data @slow`, async (t) => {
   t.timeout(hangMs + kills * 10_000);
   const directory = directoryOf(t);
   const prng = new Prng(kills);

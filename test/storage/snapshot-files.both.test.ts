@@ -1,4 +1,8 @@
-/** Snapshot files that are not what they were: cut off, damaged, or of somebody else. */
+/**
+ * Tests snapshot files: recovery when one is truncated, corrupt or from another node, and how they
+ * are written, read and deleted. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import { mock } from 'node:test';
 import test from 'ava';
 import fc from 'fast-check';
@@ -20,14 +24,16 @@ const options = {
 };
 const older = snapshotPath('/node', { index: 20, term: 1 });
 const newest = snapshotPath('/node', { index: 30, term: 1 });
-/** Its header with the number of the directory, 60 bytes of the state, and their checksum. */
+/**
+ * The size of a snapshot file: the header with the directory id, 60 bytes of state, and a checksum.
+ */
 const fileBytes = 56 + 60 + 8;
 
 function open(fileSystem: SimulatedDisk, directoryId: number = options.directoryId): Storage {
   return openFileStorage({ ...options, directoryId, fileSystem });
 }
 
-/** Forty entries and two snapshots. */
+/** Returns a disk with 40 entries and two snapshots. */
 function write(directoryId: number = options.directoryId): SimulatedDisk {
   const disk = new SimulatedDisk();
   const storage = open(disk, directoryId);
@@ -41,7 +47,7 @@ function write(directoryId: number = options.directoryId): SimulatedDisk {
   return disk;
 }
 
-/** What a node begins with, or why it does not. */
+/** Describes the snapshot that a node starts from, or the error that prevents it from starting. */
 function beginning(disk: SimulatedDisk): string {
   try {
     const storage = open(disk.clone());
@@ -61,7 +67,7 @@ function verified(disk: SimulatedDisk): string {
   }
 }
 
-test('a snapshot that is truncated at any byte is ignored in favour of the previous one (pitfall 2) @slow', (t) => {
+test('a snapshot that is truncated at any byte is ignored in favor of the previous one (pitfall 2) @slow', (t) => {
   const disk = write();
   t.deepEqual([beginning(disk), verified(disk)], ['30 with 30', 'sound']);
 
@@ -75,9 +81,9 @@ test('a snapshot that is truncated at any byte is ignored in favour of the previ
   }
 });
 
-test('a snapshot with a bit flipped anywhere is not believed (pitfall 38)', (t) => {
+test('a snapshot with any checksummed bit flipped is ignored in favor of the previous one (pitfall 38)', (t) => {
   const disk = write();
-  // Behind each checksum stand four bytes that say nothing.
+  // Each checksum is followed by four bytes of padding.
   const isChecked = (at: number): boolean => at < 44 || (at >= 48 && at < fileBytes - 4);
   const property = fc.property(fc.nat(fileBytes - 5), fc.nat(7), (at, bit) => {
     const flipped = disk.clone();
@@ -87,7 +93,7 @@ test('a snapshot with a bit flipped anywhere is not believed (pitfall 38)', (t) 
   t.notThrows(() => fc.assert(property, { numRuns: times(200, 1_000) }));
 });
 
-test('snapshots leave no long buffers to the garbage collector', (t) => {
+test('saving a small snapshot allocates no buffer larger than 64 KiB', (t) => {
   const storage = open(write());
   const allocate = mock.method(Buffer, 'allocUnsafeSlow');
   for (const index of [35, 40]) saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(60) });
@@ -101,7 +107,7 @@ test('snapshots leave no long buffers to the garbage collector', (t) => {
   );
 });
 
-test('many small parts of a piece read the file once', (t) => {
+test('reading many small parts of a snapshot reads each piece from the file only once', (t) => {
   const disk = write();
   let reads = 0;
   const openFile = disk.open.bind(disk);
@@ -122,7 +128,7 @@ test('many small parts of a piece read the file once', (t) => {
   t.is(reads, 0);
 });
 
-test('the snapshot of another directory is not believed, and is named', (t) => {
+test("a snapshot from another node's directory is ignored, and verification reports it", (t) => {
   const disk = write();
   const other = write(42);
   using file = other.open(newest, 'existing');
@@ -141,7 +147,7 @@ test('the snapshot of another directory is not believed, and is named', (t) => {
 });
 
 for (const end of ['closed', 'killed'] as const) {
-  test(`the newest two snapshots are kept, however often a node is ${end} after one`, (t) => {
+  test(`at most two snapshot files exist, even if the node is ${end} after every snapshot`, (t) => {
     const disk = new SimulatedDisk();
     let most = 0;
     for (let index = 1; index <= 8; index += 1) {

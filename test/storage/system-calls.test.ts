@@ -1,4 +1,7 @@
-/** What the storage asks of the operating system, and in which order, on a real disk. */
+/**
+ * Tests the order of the storage's write, sync and rename calls on a real disk. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import fs, { mkdtempSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -11,7 +14,7 @@ import { makeEntry } from './model.js';
 
 const watched = ['openSync', 'writeSync', 'fdatasyncSync', 'fsyncSync', 'renameSync'] as const;
 
-/** Calls as `name file`, in their order, until disposed. */
+/** Records file system calls in order, as `name file`, until it is disposed. */
 function watchCalls(): { readonly calls: string[] } & Disposable {
   const calls: string[] = [];
   const names = new Map<unknown, string>();
@@ -39,7 +42,7 @@ function watchCalls(): { readonly calls: string[] } & Disposable {
 const root = mkdtempSync(join(tmpdir(), 'balsa-calls-'));
 process.on('exit', () => rmSync(root, { recursive: true, force: true }));
 
-test.serial('nothing is acknowledged before its fdatasync returned (pitfall 38)', (t) => {
+test.serial('nothing is acknowledged before its fdatasync has returned (pitfall 38)', (t) => {
   const directory = join(root, 'node');
   using watch = watchCalls();
   const storage = openFileStorage({ directory, directoryId: 1, segmentBytes: 65_536 });
@@ -54,29 +57,32 @@ test.serial('nothing is acknowledged before its fdatasync returned (pitfall 38)'
   storage.close();
 });
 
-test.serial('a new segment and a snapshot have their names once they are durable', (t) => {
-  const directory = join(root, 'names');
-  using watch = watchCalls();
+test.serial(
+  'a new segment or snapshot is synced before it is renamed, and its directory is synced afterwards',
+  (t) => {
+    const directory = join(root, 'names');
+    using watch = watchCalls();
 
-  const storage = openFileStorage({ directory, directoryId: 1, segmentBytes: 65_536 });
-  storage.append([makeEntry(1, 1)]);
-  saveSnapshot(storage, { index: 1, term: 1, bytes: Uint8Array.of(1) });
+    const storage = openFileStorage({ directory, directoryId: 1, segmentBytes: 65_536 });
+    storage.append([makeEntry(1, 1)]);
+    saveSnapshot(storage, { index: 1, term: 1, bytes: Uint8Array.of(1) });
 
-  const last = watch.calls.length;
-  for (const [file, written] of [
-    ['next.wal', 'next.wal'],
-    ['unfinished.snapshot-part', 'unfinished.snapshot-part'],
-  ]) {
-    const renamed = watch.calls.indexOf(`rename ${file}`);
-    t.true(renamed > 0 && renamed < last, file);
-    const synced = watch.calls.lastIndexOf(`fdatasync ${file}`, renamed);
-    t.true(synced > watch.calls.lastIndexOf(`write ${written}`, renamed), file);
-    t.is(watch.calls[renamed + 2], 'fsync names', file);
-  }
-  storage.close();
-});
+    const last = watch.calls.length;
+    for (const [file, written] of [
+      ['next.wal', 'next.wal'],
+      ['unfinished.snapshot-part', 'unfinished.snapshot-part'],
+    ]) {
+      const renamed = watch.calls.indexOf(`rename ${file}`);
+      t.true(renamed > 0 && renamed < last, file);
+      const synced = watch.calls.lastIndexOf(`fdatasync ${file}`, renamed);
+      t.true(synced > watch.calls.lastIndexOf(`write ${written}`, renamed), file);
+      t.is(watch.calls[renamed + 2], 'fsync names', file);
+    }
+    storage.close();
+  },
+);
 
-test.serial('a directory is durable with all that were made above it', (t) => {
+test.serial('makeDirectory() syncs the parent of every directory that it creates', (t) => {
   using watch = watchCalls();
 
   nodeFileSystem.makeDirectory(join(root, 'a', 'b', 'c'));

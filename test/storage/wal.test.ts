@@ -1,3 +1,7 @@
+/**
+ * Tests that the write-ahead log detects corruption, and distinguishes it from a torn tail (a final
+ * write that a crash interrupted).
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
@@ -27,7 +31,7 @@ function open(fileSystem: SimulatedDisk): Storage {
   return openFileStorage({ ...options, fileSystem });
 }
 
-/** A log of several segments, closed: all of it is durable and says so. */
+/** Creates a closed log with several segments, in which every record is marked as durable. */
 function closedLog(): { disk: SimulatedDisk; state: string; paths: string[] } {
   const disk = new SimulatedDisk();
   const storage = open(disk);
@@ -42,7 +46,7 @@ function closedLog(): { disk: SimulatedDisk; state: string; paths: string[] } {
   return { disk, state, paths: paths.filter((path) => path.endsWith('.wal')).sort() };
 }
 
-/** What opening gives: a state, or the error that says what was lost. */
+/** Opens the log, and returns its state or the error code. */
 function outcomeOf(disk: SimulatedDisk): string {
   try {
     return JSON.stringify(observe(open(disk)));
@@ -53,15 +57,15 @@ function outcomeOf(disk: SimulatedDisk): string {
 }
 
 interface Flip {
-  /** Its place among the segments. */
+  /** The index of the segment file. */
   readonly file: number;
   readonly at: number;
   readonly mask: number;
 }
 
 /**
- * Whether flips look like a torn tail: those that spoil a record of the newest segment and, behind
- * it, every one that says that it had been durable.
+ * Whether the flips are indistinguishable from a torn tail: they damage a record in the newest
+ * segment, and every later record that marks it as durable.
  */
 function areLikeTorn(bytes: Buffer, sequence: number, flips: readonly Flip[]): boolean {
   const damaged = Buffer.from(bytes);
@@ -78,7 +82,7 @@ function areLikeTorn(bytes: Buffer, sequence: number, flips: readonly Flip[]): b
   return !records.some((place) => isSound(place) && place.durableOffset > first);
 }
 
-test('any flipped bits of a durable log are found, and named with file and offset @slow', (t) => {
+test('flipped bits in a durable log are reported as RAFT_STORAGE_CORRUPT, unless they are harmless or look like a torn tail @slow', (t) => {
   const { disk, state, paths } = closedLog();
   const newest = Buffer.alloc(options.segmentBytes);
   disk.open(paths.at(-1) ?? '', 'existing').read(newest, 0);
@@ -93,21 +97,21 @@ test('any flipped bits of a durable log are found, and named with file and offse
     const damaged = disk.clone();
     for (const { file, at, mask } of flips) damaged.damage(paths[file] ?? '', at, mask);
     const outcome = outcomeOf(damaged);
-    // Bits between the records mean nothing: the state is then the same.
+    // Flipping unused bits between records does not change the state.
     if (outcome === state) return;
     found += 1;
     if (outcome === 'RAFT_STORAGE_CORRUPT in a file') return;
     const isShorter = outcome.startsWith('{') && flips.length > 1;
     if (!isShorter || !areLikeTorn(newest, paths.length, flips)) throw new Error(outcome);
   });
-  // Seed 532465235: the last entry, and the mark behind it that is all that tells of it.
+  // From seed 532465235: damages the last entry and the only marker that shows it was durable.
   const torn = [4, 4].map((file, at) => ({ file, at: [264, 432][at] ?? 0, mask: 1 }));
 
   t.notThrows(() => fc.assert(property, { numRuns: 1_500, examples: [[torn]] }));
   t.true(found > 300, `${found} found`);
 });
 
-test('a file that was cut short anywhere, or is gone, is found', (t) => {
+test('a truncated or missing segment file is reported as RAFT_STORAGE_CORRUPT', (t) => {
   const { disk, paths } = closedLog();
   const property = fc.property(fc.nat(paths.length - 1), fc.nat(2_047), (file, size) => {
     const damaged = disk.clone();
@@ -123,7 +127,7 @@ test('a file that was cut short anywhere, or is gone, is found', (t) => {
   }
 });
 
-test('a write that went to the wrong place is found: a record is valid in one place only', (t) => {
+test('a misdirected write is detected, because a record is valid only at its own position', (t) => {
   const { disk, paths } = closedLog();
   const [from = '', to = ''] = paths;
   const read = (path: string): Buffer => {
@@ -144,7 +148,7 @@ test('a write that went to the wrong place is found: a record is valid in one pl
   }
 });
 
-test('a segment from another directory is not part of this log', (t) => {
+test("a segment from another node's directory is reported as RAFT_STORAGE_CORRUPT", (t) => {
   const { disk, paths } = closedLog();
   const other = new SimulatedDisk();
   const storage = openFileStorage({ ...options, directoryId: 1, fileSystem: other });
@@ -159,7 +163,7 @@ test('a segment from another directory is not part of this log', (t) => {
   t.is(outcomeOf(disk), 'RAFT_STORAGE_CORRUPT in a file');
 });
 
-test('a tail that was on its way is cut; the same damage is corruption once it was durable', (t) => {
+test('a damaged record is discarded as a torn tail if it was not yet durable, and reported as corruption otherwise', (t) => {
   const torn = new SimulatedDisk();
   const storage = open(torn);
   storage.append([makeEntry(1, 1)]);
@@ -182,7 +186,7 @@ test('a tail that was on its way is cut; the same damage is corruption once it w
   t.like(error, { details: { file: '/node/0000000001.wal', offset: at - 40 } });
 });
 
-test('one tick after the last write, corruption even of that write is distinguished from a torn tail', (t) => {
+test('after one maintenance tick, damage to the last write is reported as corruption instead of a torn tail', (t) => {
   const disk = new SimulatedDisk();
   const storage = open(disk);
   storage.append([makeEntry(1, 1)]);
@@ -207,7 +211,7 @@ function recordOf(disk: SimulatedDisk, index: number): number {
   return at;
 }
 
-test('records of any lengths are read as they were written, up to any damage', (t) => {
+test('records of any length are read back as written, up to the first damaged one', (t) => {
   const segment = { sequence: 3, directoryId: 99 };
   const property = fc.property(
     fc.array(fc.uint8Array({ maxLength: 60 }), { minLength: 1, maxLength: 12 }),

@@ -1,4 +1,7 @@
-/** The next segment of a log goes to the disk in the background. */
+/**
+ * Tests `SegmentMaker`, which preallocates the log's next segment in steps. Each step is flushed to
+ * disk in the background (a "write-back").
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -8,7 +11,7 @@ import { directoryOf } from '../support/directory.js';
 
 const mib = 2 ** 20;
 
-/** Returns a maker of a 3 MiB segment whose write-backs end when the test says so. */
+/** Returns a maker for a 3 MiB segment, whose write-backs complete when the test calls `ends`. */
 function makerOf(t) {
   const calls = [];
   const ends = [];
@@ -29,7 +32,7 @@ function makerOf(t) {
   return { maker, calls, ends };
 }
 
-test('each step waits for the write-back before it, and only the last one syncs', (t) => {
+test('each step waits for the previous write-back, and only the last step syncs', (t) => {
   const { maker, calls, ends } = makerOf(t);
 
   for (const step of [0, 1, 2]) {
@@ -52,7 +55,7 @@ test('a segment that is needed during a write-back is completed and synced immed
   t.true(maker.stepDurably());
 });
 
-test('a segment whose write-back has failed is never used', (t) => {
+test('if a write-back fails, the segment cannot be completed and its error is thrown', (t) => {
   const { maker, ends } = makerOf(t);
   maker.stepDurably();
 
@@ -62,7 +65,7 @@ test('a segment whose write-back has failed is never used', (t) => {
   t.throws(() => maker.finish(), { code: 'EIO' });
 });
 
-test('a real file can be closed while it is written back', async (t) => {
+test('a real file can be closed while its write-back is in progress', async (t) => {
   t.timeout(30_000);
   const path = join(directoryOf(t), 'file');
   const file = nodeFileSystem.open(path, 'create');

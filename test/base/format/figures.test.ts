@@ -1,3 +1,6 @@
+/**
+ * Tests the formatting of numbers and tables in reports, and the summary statistics of a sample.
+ */
 import test from 'ava';
 import * as figures from '../../../src/base/format/figures.js';
 import { spreadOf } from '../../../src/base/format/spread.js';
@@ -19,17 +22,17 @@ const shown: readonly (readonly [found: string, expected: string])[] = [
 ];
 
 for (const [found, expected] of shown) {
-  test(`a figure is shown as ${expected}`, (t) => t.is(found, expected));
+  test(`a number is formatted as ${expected}`, (t) => t.is(found, expected));
 }
 
-test('the spread of an odd and of an even number of values', (t) => {
+test('spreadOf() returns the count, min, median, p99 and max of a sample, and throws if it is empty', (t) => {
   t.deepEqual(spreadOf([3, 1, 2]), { count: 3, min: 1, median: 2, p99: 3, max: 3 });
   t.deepEqual(spreadOf([4, 1, 3, 2]), { count: 4, min: 1, median: 2.5, p99: 4, max: 4 });
   t.is(spreadOf(Array.from({ length: 200 }, (_, at) => at + 1)).p99, 198);
   t.throws(() => spreadOf([]), { instanceOf: RangeError });
 });
 
-test('a table aligns text to the left and numbers to the right', (t) => {
+test('plain-text and Markdown tables align text to the left and numbers to the right', (t) => {
   const table = {
     head: ['load', 'ops/s', 'command'],
     rows: [

@@ -1,3 +1,4 @@
+/** Tests the SVG line plots that `drawLinePlot()` generates. */
 import test from 'ava';
 import { type Axis, drawLinePlot, type LinePlot } from '../../../src/base/format/plot/line-plot.js';
 
@@ -9,7 +10,7 @@ const seriesOf = (...ys: (number | undefined)[]) => [
 ];
 const curveOf = (svg: string) => /curve solid" d="([^"]*)"/.exec(svg)[1];
 
-test('on a logarithmic axis, a line rises by equal steps for equal factors', (t) => {
+test('on a logarithmic axis, the values 1, 10 and 100 are evenly spaced', (t) => {
   const svg = draw({ y: { ...axis, scale: 'log' }, series: seriesOf(1, 10, 100) });
 
   const ys = [...curveOf(svg).matchAll(/ ([\d.]+)/g)].map(([, y]) => Number(y));
@@ -31,7 +32,7 @@ test('a line plot with no data, only zeros or a single tick has only finite coor
   }
 });
 
-test('the labels of close markers stand in different rows, as text', (t) => {
+test('the labels of two nearby markers are placed in different rows, and are escaped', (t) => {
   const markers = [0.1, 0.11].map((x) => ({ x, label: '<b>' }));
 
   const svg = draw({ series: seriesOf(1, 2), markers });

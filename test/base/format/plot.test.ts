@@ -1,3 +1,4 @@
+/** Tests the SVG plots of benchmark results: axis scales, labels, accessibility and escaping. */
 import test from 'ava';
 import { benchmark, type Result } from '../../../benchmarks/harness/benchmark.js';
 import { count, micros } from '../../../src/base/format/figures.js';
@@ -55,7 +56,7 @@ test('every value is labelled next to its marker, and no labels overlap', (t) =>
   for (const width of [plotWidth.wide, plotWidth.narrow]) {
     const texts = textsIn(String(drawPlot(plot, width)));
     const close = texts.filter(({ text }) => ['100 µs', '101 µs'].includes(text));
-    // The axis has a tick of the same text, in another line.
+    // The axis has a tick with the same text, on another line.
     const [one, other] = close.filter(({ y }) => y === close.at(-1)?.y);
 
     t.true(Math.abs((one?.x ?? 0) - (other?.x ?? 0)) > 40);
@@ -63,7 +64,7 @@ test('every value is labelled next to its marker, and no labels overlap', (t) =>
   }
 });
 
-test('a screen reader gets the title and every value', (t) => {
+test('the SVG has a title and a description with the values, for screen readers', (t) => {
   const svg = String(drawPlot(plot, plotWidth.wide));
 
   t.regex(svg, /role="img" aria-labelledby="latency-720-title latency-720-text"/);
@@ -71,7 +72,7 @@ test('a screen reader gets the title and every value', (t) => {
   t.regex(svg, /<desc id="latency-720-text">one set: p50 100 µs, p99 101 µs\. /);
 });
 
-test('what a plot is given stays text', (t) => {
+test('markup characters in labels and captions are escaped', (t) => {
   const svg = plotFile(plot, 'a < b');
 
   t.false(svg.includes('<b>'));
@@ -81,7 +82,7 @@ test('what a plot is given stays text', (t) => {
   t.is(escaped('\u0000'), '\ufffd');
 });
 
-test('a plot has a row for each example, with the median and the extremes of its runs', (t) => {
+test("a benchmark's plot has one row per example, with the median, minimum and maximum of its runs", (t) => {
   const record = benchmark({
     ...{ name: 'x', question: 'How many?', method: '', examples: {}, tiny: '', options: {} },
     run: async () => ({ speed: 1, lost: undefined }),

@@ -1,10 +1,14 @@
+/**
+ * Tests when `Collector` forces a garbage collection after it is told that memory has become
+ * unused. It prefers to wait until the thread is idle.
+ */
 import test from 'ava';
 import { Collector } from '../../../src/base/memory/collection.js';
 import { ManualClock } from '../../client/manual-clock.js';
 
 const mib = 2 ** 20;
 
-/** A collector in a thread that works for a given share of each second. */
+/** Creates a collector in a fake thread that is busy for a given fraction of each second. */
 function setUp({ isTight = false } = {}) {
   const clock = new ManualClock();
   const thread = {
@@ -24,7 +28,7 @@ function setUp({ isTight = false } = {}) {
   return { collector: new Collector(thread), thread, pass };
 }
 
-test('a busy thread is not stopped for a collection, but collects once when it rests', (t) => {
+test('a collection is postponed while the thread is busy, and runs once when it becomes idle', (t) => {
   const { collector, thread, pass } = setUp();
 
   collector.collectWhenIdle(200 * mib);
@@ -36,7 +40,7 @@ test('a busy thread is not stopped for a collection, but collects once when it r
   t.deepEqual([thread.collections, thread.clock.timers], [1, 0]);
 });
 
-test('a thread that never rests collects after a minute', (t) => {
+test('a thread that is never idle runs the collection after one minute', (t) => {
   const { collector, thread, pass } = setUp();
 
   collector.collectWhenIdle(200 * mib);
@@ -46,7 +50,7 @@ test('a thread that never rests collects after a minute', (t) => {
   t.deepEqual([thread.collections, thread.clock.timers], [1, 0]);
 });
 
-test('small amounts set no timer until they add up', (t) => {
+test('small amounts of garbage schedule no collection until they add up to 64 MiB', (t) => {
   const { collector, thread, pass } = setUp();
 
   for (let count = 0; count < 63; count += 1) collector.collectWhenIdle(mib);
@@ -58,7 +62,7 @@ test('small amounts set no timer until they add up', (t) => {
   t.is(thread.collections, 1);
 });
 
-test('memory does not pile up in a busy thread', (t) => {
+test('a large amount of accumulated garbage is collected without waiting for the thread to be idle', (t) => {
   const { collector, thread } = setUp();
 
   const counts = Array.from({ length: 6 }, () => {

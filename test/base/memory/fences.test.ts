@@ -1,10 +1,13 @@
-/** No x64 shows a missing fence. So these tests look at the order of the atomic calls. */
+/**
+ * Tests the memory fences for shared memory. A missing fence has no visible effect on x64, so these
+ * tests check the order of the `Atomics` calls instead.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import * as fences from '../../../src/base/memory/fences.js';
 
-/** The names of the atomic calls that `act` makes, in their order. */
+/** Returns the names of the `Atomics` methods that `act` calls, in order. */
 function callsOf(act: () => unknown): string[] {
   const calls: string[] = [];
   const real = Object.entries(Object.getOwnPropertyDescriptors(Atomics));
@@ -19,7 +22,7 @@ function callsOf(act: () => unknown): string[] {
   return calls;
 }
 
-test('each fence is a change that a load follows', (t) => {
+test('each fence consists of an atomic read-modify-write followed by an atomic load', (t) => {
   const words = new Int32Array(new SharedArrayBuffer(4));
 
   const orders = Object.entries(fences).map(([name, one]) => [
@@ -37,7 +40,7 @@ test('each fence is a change that a load follows', (t) => {
   });
 });
 
-test('a seqlock reader detects that the writer has moved on', (t) => {
+test('a seqlock reader detects that the writer has advanced the sequence number', (t) => {
   const words = new Int32Array(new SharedArrayBuffer(4));
   t.true(fences.isSequenceUnchanged(words, 0, 0));
 
@@ -46,7 +49,7 @@ test('a seqlock reader detects that the writer has moved on', (t) => {
   t.false(fences.isSequenceUnchanged(words, 0, 0));
 });
 
-test('no other file takes a change of a word for a fence', (t) => {
+test('no source file except fences.ts calls Atomics.exchange, add, sub, or, and, or xor', (t) => {
   const names = readdirSync('src', { recursive: true, encoding: 'utf8' });
   const changes = /Atomics\.(?:exchange|add|sub|or|and|xor)\(/;
 

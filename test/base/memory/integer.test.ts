@@ -1,7 +1,8 @@
+/** Tests that `asInteger()` preserves the value of its argument. */
 import test from 'ava';
 import { asInteger } from '../../../src/base/memory/integer.js';
 
-test('asInteger changes no number, whatever its size', (t) => {
+test('asInteger() returns every number unchanged, including fractions and values beyond 32 bits', (t) => {
   const numbers = [0, 7, -7, 0.5, 2 ** 31 - 1, 2 ** 31, -(2 ** 31) - 1, 2 ** 53, Infinity, NaN];
 
   t.deepEqual(numbers.map(asInteger), numbers);

@@ -1,3 +1,7 @@
+/**
+ * Tests the member table, which publishes the cluster's membership to all threads through shared
+ * memory. Each member has a node id, an actor number and a slot (its position in the table).
+ */
 import test from 'ava';
 import {
   createMemberTable,
@@ -12,13 +16,13 @@ const n2 = { id: 'n2', actor: 12, slot: 1 };
 const n3 = { id: 'n3', actor: 13, slot: 2 };
 const n4 = { id: 'n4', actor: 14, slot: 3 };
 
-/** n2 has left, and n4 learns. */
+/** The membership after n2 was removed and n4 was added as a learner. */
 const changed = {
   members: [n1, n3, n4],
   configuration: { voters: ['n1', 'n3'], learners: ['n4'] },
 };
 
-test('all nodes of a new table vote, and are found by slot, name and actor', (t) => {
+test('all nodes in a new table are voters, and can be looked up by slot, id and actor', (t) => {
   const table = new MemberTable(createMemberTable([n1, n2, n3]).memory);
 
   t.is(table.version, 1);
@@ -28,7 +32,7 @@ test('all nodes of a new table vote, and are found by slot, name and actor', (t)
   t.is(table.slotOf('n4'), -1);
 });
 
-test('a name is kept as it is, however long or odd', (t) => {
+test('node ids are stored unchanged, even if they are very long or contain unusual characters', (t) => {
   const ids = ['ü"\n', '\ud800', 'n'.repeat(100_000)];
 
   const table = createMemberTable(ids.map((id, at) => ({ id, actor: at + 1 })));
@@ -36,7 +40,7 @@ test('a name is kept as it is, however long or odd', (t) => {
   t.deepEqual(table.ids, ids);
 });
 
-test('every view sees a new version, in which those who stay keep their slots', (t) => {
+test('an existing view sees a newly published membership, in which the remaining nodes keep their slots', (t) => {
   const { memory } = createMemberTable([n1, n2, n3]);
   const view = new MemberTable(memory);
 
@@ -48,7 +52,7 @@ test('every view sees a new version, in which those who stay keep their slots', 
   t.deepEqual(view.bySlots(view.configuration), { voters: [0, 2], outgoing: [], learners: [3] });
 });
 
-test('a version that does not fit is rejected and changes nothing', (t) => {
+test('publishing a membership that does not fit throws RAFT_OVERLOADED and leaves the table unchanged', (t) => {
   const table = createMemberTable([n1]);
   const members = [n1, { ...n2, id: 'n'.repeat(100_000) }];
 
@@ -59,7 +63,7 @@ test('a version that does not fit is rejected and changes nothing', (t) => {
   t.deepEqual(new MemberTable(table.memory).all, [n1]);
 });
 
-test('the routing and the failures of a client follow the table', (t) => {
+test("a client's routing and its detection of a lost majority use the latest published membership", (t) => {
   const table = createMemberTable([n1, n2, n3]);
   const routing = new Routing(table, { incarnation: () => 1 }, () => true);
   const failures = new FailureBoard(allocateFailures(4), table);

@@ -1,9 +1,10 @@
+/** Tests `setBytes()`, which copies bytes into shared memory. */
 import test from 'ava';
 import { setBytes } from '../../../src/base/memory/shared-copy.js';
 
 const shared = (length: number) => new Uint8Array(new SharedArrayBuffer(length));
 
-test('setBytes copies as TypedArray.set does, at any length and alignment', (t) => {
+test('setBytes() gives the same result as TypedArray.set() for various lengths and alignments', (t) => {
   const source = shared(70_008).map((_, at) => 1 + (at % 251));
   for (const length of [0, 1, 2047, 2048, 2049, 70_000]) {
     for (const [from, at] of [
@@ -22,7 +23,7 @@ test('setBytes copies as TypedArray.set does, at any length and alignment', (t) 
   }
 });
 
-test('setBytes writes nothing into a target that is too short', (t) => {
+test('setBytes() throws a RangeError and writes nothing if the target is too short', (t) => {
   const target = shared(4096);
 
   t.throws(() => setBytes(target, Buffer.alloc(4096, 1), 1), { instanceOf: RangeError });

@@ -1,4 +1,7 @@
-// A process is the subject here: contexts for modules need an option of Node.js.
+/**
+ * Tests that disposal works when balsa is loaded into a separate VM context. The test runs a child
+ * process, because ES modules in a VM context require a Node.js flag.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

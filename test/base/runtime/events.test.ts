@@ -1,3 +1,4 @@
+/** Tests `EventHub`, the typed event emitter behind `on()`, `onAny()` and `once()`. */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
 import { EventHub } from '../../../src/base/runtime/events.js';
@@ -54,7 +55,7 @@ test('listeners for all events are called after the listeners for the specific k
   t.deepEqual(received, ['n1', 'any node-started', 'any leader-elected']);
 });
 
-test('a listener that is added or removed during an event counts from the next one on', (t) => {
+test('a listener that is added or removed while an event is being emitted does not receive that event', (t) => {
   const hub = new EventHub<Event>(kinds);
   const received: string[] = [];
   hub.on('node-started', () => {
@@ -69,27 +70,30 @@ test('a listener that is added or removed during an event counts from the next o
   t.deepEqual(received, ['first']);
 });
 
-// Serial: the handler of uncaught exceptions belongs to the whole process.
-test.serial('a listener that throws stops neither the others nor the emitter', async (t) => {
-  const hub = new EventHub<Event>(kinds);
-  const failure = new Error('a listener of a user');
-  const handlers = process.listeners('uncaughtException');
-  process.removeAllListeners('uncaughtException');
-  const uncaught = new Promise((resolve) => process.once('uncaughtException', resolve));
-  let received = 0;
-  hub.on('node-started', () => {
-    throw failure;
-  });
-  hub.on('node-started', () => received++);
+// This test is serial because the uncaught exception handler is shared by the whole process.
+test.serial(
+  'a listener that throws causes an uncaught exception, but emit() and the other listeners continue',
+  async (t) => {
+    const hub = new EventHub<Event>(kinds);
+    const failure = new Error('a listener of a user');
+    const handlers = process.listeners('uncaughtException');
+    process.removeAllListeners('uncaughtException');
+    const uncaught = new Promise((resolve) => process.once('uncaughtException', resolve));
+    let received = 0;
+    hub.on('node-started', () => {
+      throw failure;
+    });
+    hub.on('node-started', () => received++);
 
-  hub.emit(started);
+    hub.emit(started);
 
-  t.is(received, 1);
-  t.is(await uncaught, failure);
-  for (const handler of handlers) process.on('uncaughtException', handler);
-});
+    t.is(received, 1);
+    t.is(await uncaught, failure);
+    for (const handler of handlers) process.on('uncaughtException', handler);
+  },
+);
 
-test('once resolves to the next event that passes its filter, and stops listening', async (t) => {
+test('once() resolves to the next event that passes its filter, and then removes its listener', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const waiting = hub.once('leader-elected', { when: ({ term }) => term > 1 });
   hub.emit(started);
@@ -103,7 +107,7 @@ test('once resolves to the next event that passes its filter, and stops listenin
   t.is(hub.listenerCount, 0);
 });
 
-test("once rejects with its signal's abort reason and removes its listeners", async (t) => {
+test("once() rejects with its signal's abort reason and removes its listeners", async (t) => {
   const hub = new EventHub<Event>(kinds);
   const controller = new AbortController();
   const waiting = hub.once('node-started', { signal: controller.signal });
@@ -118,7 +122,7 @@ test("once rejects with its signal's abort reason and removes its listeners", as
   t.is(await t.throwsAsync(late), reason);
 });
 
-test('once takes its listener from the signal when the event came first', async (t) => {
+test('once() removes its abort listener from the signal when the event arrives', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const { signal } = new AbortController();
   const waiting = hub.once('node-started', { signal });
@@ -130,7 +134,7 @@ test('once takes its listener from the signal when the event came first', async 
   t.is(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('a filter that throws fails its own wait and affects no other listener', async (t) => {
+test('if the filter of once() throws, once() rejects with that error and removes its listener', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const failure = new Error('in the filter');
   const waiting = hub.once('node-started', {
@@ -145,7 +149,7 @@ test('a filter that throws fails its own wait and affects no other listener', as
   t.is(hub.listenerCount, 0);
 });
 
-test('close rejects the waits, forgets the listeners, and lasts', async (t) => {
+test('close() rejects pending and later once() calls with its reason, and removes all listeners', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const waiting = hub.once('node-started');
   hub.on('node-started', () => t.fail());
@@ -161,7 +165,7 @@ test('close rejects the waits, forgets the listeners, and lasts', async (t) => {
   t.is(hub.listenerCount, 0);
 });
 
-test('an unknown event kind or an invalid listener is rejected at the call', async (t) => {
+test('an unknown event kind, or an invalid listener, filter or signal, fails with RAFT_INVALID_OPTION', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const refused = { code: 'RAFT_INVALID_OPTION' };
   const misspelt = 'leader-electd' as 'leader-elected';

@@ -8,7 +8,7 @@ async function afterMicrotasks<T>(count: number, code: () => T): Promise<T> {
 }
 
 for (const microtasks of [1, 2, 16]) {
-  test(`every caller outlasts its own chains of ${microtasks} microtasks, whenever it arrives`, async (t) => {
+  test(`wait() resolves only after the caller's chains of ${microtasks} microtasks finish, whenever it is called`, async (t) => {
     const delay = new MicrotaskDelay(microtasks);
     const caller = async (): Promise<number> => {
       let finished = 0;
@@ -27,7 +27,7 @@ for (const microtasks of [1, 2, 16]) {
   });
 }
 
-test('callers share a wait only until its first step has run', async (t) => {
+test('calls to wait() share one promise only until its first microtask has run', async (t) => {
   const delay = new MicrotaskDelay(16);
   const first = delay.wait();
 

@@ -1,3 +1,7 @@
+/**
+ * Tests closing file descriptors in the background, on the libuv thread pool, and that no
+ * descriptor is leaked or closed twice.
+ */
 import { execFile } from 'node:child_process';
 import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +27,7 @@ function openMany() {
   return { descriptors, stillOpen: () => descriptors.filter(isOpen) };
 }
 
-test.serial('closeInBackground resolves when the descriptor is closed', async (t) => {
+test.serial('closeInBackground() resolves once the descriptor is closed', async (t) => {
   t.timeout(30_000);
   const { descriptors, stillOpen } = openMany();
 
@@ -32,19 +36,22 @@ test.serial('closeInBackground resolves when the descriptor is closed', async (t
   t.deepEqual(stillOpen(), []);
 });
 
-test.serial('backgroundCloses also waits for descriptors that are added later', async (t) => {
-  t.timeout(30_000);
-  const [first, second] = [openMany(), openMany()];
-  const firstClosed = first.descriptors.map(closeInBackground);
-  void Promise.all(firstClosed).then(() => second.descriptors.map(closeInBackground));
+test.serial(
+  'backgroundCloses() also waits for descriptors that are added while it is waiting',
+  async (t) => {
+    t.timeout(30_000);
+    const [first, second] = [openMany(), openMany()];
+    const firstClosed = first.descriptors.map(closeInBackground);
+    void Promise.all(firstClosed).then(() => second.descriptors.map(closeInBackground));
 
-  await backgroundCloses();
+    await backgroundCloses();
 
-  t.deepEqual([first.stillOpen(), second.stillOpen()], [[], []]);
-});
+    t.deepEqual([first.stillOpen(), second.stillOpen()], [[], []]);
+  },
+);
 
 test.serial(
-  'closeWaitingDescriptors closes each descriptor immediately and only once',
+  'closeWaitingDescriptors() closes each pending descriptor immediately and only once',
   async (t) => {
     t.timeout(30_000);
     const first = openMany();
@@ -61,29 +68,32 @@ test.serial(
   },
 );
 
-test.serial('the descriptor of a removed file is closed with the others', async (t) => {
-  t.timeout(30_000);
-  const path = join(directoryOf(t), 'file');
-  nodeFileSystem.open(path, 'create')[Symbol.dispose]();
-  const { ino } = statSync(path);
-  const isRemovedFile = (stats) => stats?.ino === ino && stats.nlink === 0;
-  const holders = () =>
-    [...Array(4096).keys()].filter((one) => isRemovedFile(tryOrUndefined(() => fstatSync(one))));
+test.serial(
+  'removing a file keeps a descriptor open in the background, which waitForFilesFreed() closes',
+  async (t) => {
+    t.timeout(30_000);
+    const path = join(directoryOf(t), 'file');
+    nodeFileSystem.open(path, 'create')[Symbol.dispose]();
+    const { ino } = statSync(path);
+    const isRemovedFile = (stats) => stats?.ino === ino && stats.nlink === 0;
+    const holders = () =>
+      [...Array(4096).keys()].filter((one) => isRemovedFile(tryOrUndefined(() => fstatSync(one))));
 
-  nodeFileSystem.remove(path);
+    nodeFileSystem.remove(path);
 
-  t.is(holders().length, platform.openFilesHoldNames ? 0 : 1);
-  const freed = waitForFilesFreed();
-  t.is(holders().length, platform.openFilesHoldNames ? 0 : 1, 'the pool gets its turn first');
-  await freed;
-  t.deepEqual(holders(), []);
-});
+    t.is(holders().length, platform.openFilesHoldNames ? 0 : 1);
+    const freed = waitForFilesFreed();
+    t.is(holders().length, platform.openFilesHoldNames ? 0 : 1, 'the pool gets its turn first');
+    await freed;
+    t.deepEqual(holders(), []);
+  },
+);
 
 for (const [title, mode] of [
-  ['a thread that ends', 'end'],
-  ['a node that closes', 'close'],
+  ['terminating a worker thread', 'end'],
+  ['closing a node', 'close'],
 ]) {
-  test(`${title} while the pool is blocked leaves no descriptor open`, async (t) => {
+  test(`${title} while the thread pool is blocked leaves no descriptor open`, async (t) => {
     const program = join(import.meta.dirname, 'fixtures/blocked-pool.js');
     const options = { env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, timeout: 30_000 };
 

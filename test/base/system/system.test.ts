@@ -1,4 +1,7 @@
-/** The real system and the simulated one keep the same promises. */
+/**
+ * Tests that Unix sockets behave the same on the real operating system and on the simulated one,
+ * and tests freezing and killing a simulated process.
+ */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -16,7 +19,7 @@ function newKernel(): SimulatedKernel {
 
 function onBoth(title: string, run: Case): void {
   test(`${title} (real)`, async (t) => {
-    // Longer than the address of a socket.
+    // This path exceeds the maximum length of a socket address.
     const folder = join(directoryOf(t), 'long'.repeat(30));
     nodeSystem.files.makeDirectory(folder);
     await run(t, nodeSystem, folder);
@@ -35,7 +38,7 @@ function readAll(connection: Connection): Promise<Buffer> {
   return new Promise((resolve) => connection.once('close', () => resolve(Buffer.concat(chunks))));
 }
 
-onBoth('bytes arrive whole and in order, and then the end', async (t, system, folder) => {
+onBoth('a socket delivers all bytes in order before it closes', async (t, system, folder) => {
   const bytes = Buffer.from(Array.from({ length: 600_000 }, (_, at) => at % 251));
   using _ = await system.listen(join(folder, 's'), (connection) => {
     connection.write(bytes.subarray(0, 500_000));
@@ -48,7 +51,7 @@ onBoth('bytes arrive whole and in order, and then the end', async (t, system, fo
 });
 
 onBoth(
-  'connecting to a closed socket and to a removed one gives different errors',
+  'connecting fails with ECONNREFUSED if nothing listens on the path, and with ENOENT if it was removed',
   async (t, system, folder) => {
     const path = join(folder, 's');
     (await system.listen(path, () => {}))[Symbol.dispose]();
@@ -62,7 +65,7 @@ onBoth(
   },
 );
 
-test('a simulated process accepts while it is frozen, and its sockets end with it', async (t) => {
+test('a frozen simulated process accepts a connection once it is thawed, and killing it closes its sockets', async (t) => {
   const kernel = newKernel();
   const [server, client] = [kernel.spawn(), kernel.spawn()];
   const seen: string[] = [];

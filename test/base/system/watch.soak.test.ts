@@ -1,4 +1,7 @@
-/** The kernel tells a watch nothing of the folders above its file. */
+/**
+ * Tests that watching a file also detects changes to its ancestor directories, which the kernel
+ * does not report.
+ */
 import { EventEmitter, once } from 'node:events';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

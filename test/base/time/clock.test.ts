@@ -1,3 +1,4 @@
+/** Tests `systemClock`, which provides the monotonic time and timers, and `sleep()`. */
 import { getEventListeners } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
@@ -10,14 +11,14 @@ function fireAfter(delayMs: number): Promise<number> {
   });
 }
 
-test('a timer never fires before its delay is over, fractions included', async (t) => {
+test('a timer never fires before its delay has elapsed, even if the delay is fractional', async (t) => {
   for (const delayMs of [0, 0.4, 1, 2.5, 7.9]) {
     const tookMs = await fireAfter(delayMs);
     t.true(tookMs >= delayMs, `${delayMs} ms took ${tookMs}`);
   }
 });
 
-test('a timer that is set at the end of a millisecond is not early by the rest of it', async (t) => {
+test('a timer that is set just before a millisecond boundary does not fire early', async (t) => {
   for (let round = 0; round < 30; round++) {
     while (systemClock.nowMs() % 1 < 0.9);
 
@@ -26,7 +27,7 @@ test('a timer that is set at the end of a millisecond is not early by the rest o
   }
 });
 
-test('a timer that was disposed of does not fire, and may be disposed of again', async (t) => {
+test('a disposed timer does not fire, and disposing it again is harmless', async (t) => {
   const timer = systemClock.setTimer(1, () => t.fail());
   timer[Symbol.dispose]();
   timer[Symbol.dispose]();
@@ -35,7 +36,7 @@ test('a timer that was disposed of does not fire, and may be disposed of again',
   t.pass();
 });
 
-test('a delay beyond 2^31 ms does not fire immediately (pitfall 32)', async (t) => {
+test('a timer with a delay above 2^31 ms does not fire immediately (pitfall 32)', async (t) => {
   const fail = (): void => t.fail();
   process.on('warning', fail);
   const timer = systemClock.setTimer(2 ** 31 + 1_000, fail);
@@ -46,14 +47,14 @@ test('a delay beyond 2^31 ms does not fire immediately (pitfall 32)', async (t) 
   t.pass();
 });
 
-test('a delay that is not a valid duration is rejected', (t) => {
+test('setTimer() throws a RangeError for a negative or NaN delay', (t) => {
   for (const delayMs of [-1, Number.NaN]) {
     t.throws(() => systemClock.setTimer(delayMs, () => {}), { instanceOf: RangeError });
   }
 });
 
-// A thread of its own: only there can it be seen whether a timer keeps one alive.
-test('a timer keeps its thread alive, unless it says that it does not', async (t) => {
+// This test uses a worker thread so that it can observe whether the thread exits.
+test('a timer keeps its thread alive, unless keepsAlive is false', async (t) => {
   const clock = new URL('../../../src/base/time/clock.js', import.meta.url).href;
   const run = (delayMs: number, options: string): Promise<number> => {
     const program = `import(${JSON.stringify(clock)}).then(({ systemClock }) => {
@@ -67,8 +68,8 @@ test('a timer keeps its thread alive, unless it says that it does not', async (t
   t.is(await run(86_400_000, '{ keepsAlive: false }'), 0);
 });
 
-// A thread of its own: performance.now() would begin at 0 in it.
-test('the time of two threads can be compared', async (t) => {
+// This test uses a worker thread, in which performance.now() would start at 0.
+test('timestamps from different threads are comparable', async (t) => {
   const clock = new URL('../../../src/base/time/clock.js', import.meta.url).href;
   const program = `import(${JSON.stringify(clock)}).then(({ systemClock }) => {
     require('node:worker_threads').parentPort.postMessage(systemClock.nowMs());
@@ -81,7 +82,7 @@ test('the time of two threads can be compared', async (t) => {
   t.true(before <= between && between <= systemClock.nowMs());
 });
 
-test('any number of waits share one listener of their signal, and leave none', async (t) => {
+test('many sleep() calls share one abort listener on their signal, and remove it when it is aborted', async (t) => {
   const controller = new AbortController();
   const { signal } = controller;
   const sleeps = Array.from({ length: 20 }, () => sleep(systemClock, 1e6, { signal }));

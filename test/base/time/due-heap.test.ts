@@ -1,3 +1,6 @@
+/**
+ * Tests `DueHeap`, a priority queue that orders elements by due time and then by sequence number.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { type Due, DueHeap } from '../../../src/base/time/due-heap.js';
@@ -16,7 +19,7 @@ const commands: fc.Arbitrary<Command[]> = fc.array(
 const sorted = (elements: readonly Due[]): Due[] =>
   [...elements].sort((some, other) => some.dueMs - other.dueMs || some.sequence - other.sequence);
 
-test('the heap gives what a sorted list gives: earliest first, ties by sequence', (t) => {
+test('under random operations, the heap behaves like a list sorted by due time and then by sequence', (t) => {
   fc.assert(
     fc.property(commands, (run) => {
       const heap = new DueHeap<Due>();
@@ -46,7 +49,7 @@ test('the heap gives what a sorted list gives: earliest first, ties by sequence'
   );
 });
 
-test('times that changed are in order again after restore', (t) => {
+test('restore() reorders the heap after the due times of its elements were changed', (t) => {
   const heap = new DueHeap<{ dueMs: number; sequence: number }>();
   for (let sequence = 0; sequence < 20; sequence++) heap.push({ dueMs: sequence, sequence });
 

@@ -173,7 +173,7 @@ export const clients: readonly Mutant[] = [
           'if (!batch.options.isRead && batch.registers === undefined) ' +
           '{ batch.delivery.session = undefined; fresh.push(batch); }\n            else if',
       },
-      // Otherwise the list of open batches may become a ring, and the client would never return.
+      // Without this edit, the list of open batches could become circular and hang the client.
       {
         file: 'client/batches/client-session.js',
         find: 'previous = this.lastOpen();',

@@ -241,7 +241,7 @@ export const disks: readonly Mutant[] = [
         replace: 'const continues = index <= this.log.lastIndex;',
       },
       {
-        // The log in memory, which tells the one on disk where it begins, would make up for it.
+        // The in-memory log tells the on-disk log where to start, and would mask the bug.
         file: 'storage/memory/memory-storage.js',
         find: 'const continues = this.termAt(index) === term;',
         replace: 'const continues = index <= this.lastIndex;',

@@ -8,7 +8,7 @@ const release = 'balsa, release 8a61e6b';
 
 const weekMs = 7 * 86_400_000;
 
-/** One program for three seconds, on nodes that pause after every third key. */
+/** Runs one program for three seconds, on nodes that pause applying after every third key. */
 function running(kind: PlannedProgram['kind'], ...faults: PlannedFault[]): Scenario {
   return {
     ...base,
@@ -30,7 +30,7 @@ const threadExits = [600, 1_100, 1_600, 2_100].map((at) => {
   return during(at, at + 10, { kind: 'thread-exit', client: 1 });
 });
 
-/** A table of three pages, on nodes that keep no history of their own accord. */
+/** Scans a table of three pages, on nodes that keep old revisions only when asked to. */
 const scanned: Scenario = {
   ...running('table'),
   options: {

@@ -3,15 +3,15 @@ import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.j
 import type { Mutant } from '../mutant.js';
 import { apart, base, campaign, stubborn } from '../plan.js';
 
-/** Reads from shared memory, before and after a write to n4 is done. */
+/** Reads from shared memory, before and after a write to n4 completes. */
 const reads = Array.from({ length: 50 }, (_, place): PlannedOperation => {
   return { process: 0, at: 1_600 + 2 * place, op: 'get', key: 'x' };
 });
 
-/** n3 hears of a commit long after the client does. */
+/** n3 learns about a commit long after the client does. */
 const lateCommits = { between: { from: 'n4', to: 'n3' }, delayMs: 20 };
 
-/** Three nodes grow to five. Then n1 and n2 are a majority of the first three only. */
+/** The cluster grows from three to five nodes, so n1 and n2 are no longer a majority. */
 const grownToFive: Scenario = {
   ...base,
   options: stubborn,

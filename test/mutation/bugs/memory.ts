@@ -5,7 +5,7 @@ import { apart, base, campaign, crash, small, writes } from '../plan.js';
 
 const partial: Scenario['options'] = { ...small, partialBytesMin: 100 };
 
-/** The history forgets at once, and all nodes end between two checkpoints, again and again. */
+/** No old revisions are kept, and all nodes repeatedly crash together between two checkpoints. */
 const allEndAtOnce: Scenario = {
   ...base,
   options: { ...partial, store: { historyBytes: 0 }, checkpointBytes: 2 ** 12 },
@@ -14,7 +14,7 @@ const allEndAtOnce: Scenario = {
   safetyMs: 3_500,
 };
 
-/** n3 comes back when the writes are over, to a new leader with a partial snapshot. */
+/** n3 reconnects after the last write, to a new leader that has a partial snapshot. */
 const behindPartialSnapshots: Scenario = {
   ...base,
   options: partial,
@@ -27,7 +27,7 @@ const behindPartialSnapshots: Scenario = {
   safetyMs: 3_000,
 };
 
-/** n3 misses a long log, of which the disk of the leader spoils some bits. */
+/** n3 misses many log entries, and some of them are corrupted on the leader's disk. */
 const spoiledBehindTheCache: Scenario = {
   ...base,
   options: { ...base.options, checkpointBytes: 2 ** 18, disk: { segmentBytes: 2 ** 17 } },

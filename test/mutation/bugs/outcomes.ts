@@ -8,8 +8,9 @@ const release = 'balsa, release 8a61e6b';
 const calm = { ...base, clients: 1, isObserved: true, settleAfterMs: 0, faults: [] };
 
 /**
- * Two transactions of one client begin together. The second gets its values from the first, throws,
- * and has them checked. One of its time limits ends during that check.
+ * One client starts two transactions together. The second one gets its values from the first and
+ * throws, so its reads must be validated. In one of the rounds, it times out during that
+ * validation.
  */
 const thrownInLine: Scenario = {
   ...calm,
@@ -23,7 +24,7 @@ const thrownInLine: Scenario = {
   }).flat(),
 };
 
-/** The first order is repeated after more other ones than the nodes have sessions for. */
+/** The first idempotency key is reused after more other keys than `sessionsMax` allows. */
 const repeatedLate: Scenario = {
   ...calm,
   options: { ...base.options, sessionsMax: 2 },
@@ -33,7 +34,7 @@ const repeatedLate: Scenario = {
   }),
 };
 
-/** A delete finds no key. Its repeat is aborted on the way, and settled. */
+/** A delete finds no key. A retry of it is aborted in flight, and then `settle()` is called. */
 const deletedNothing: Scenario = {
   ...calm,
   operations: [100, 1].map((afterMs, place): PlannedOperation => {

@@ -3,7 +3,7 @@ import type { PlannedFault } from '../../../src/lab/faults/fault.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { base, writes } from '../plan.js';
 
-/** Disks that say no now and then, and the power goes soon after: what was not synced is gone. */
+/** Disks return occasional errors, and a power loss soon afterwards discards unsynced data. */
 export const failedBeforePowerLoss: Scenario = {
   ...base,
   seed: 2,
@@ -22,7 +22,7 @@ export const failedBeforePowerLoss: Scenario = {
   safetyMs: 7_000,
 };
 
-/** The power goes again and again, in the middle of records that are all of one size. */
+/** The power fails repeatedly while equally sized records are being written. */
 export const powerAgainAndAgain: Scenario = {
   ...base,
   options: { ...base.options, disk: { segmentBytes: 2 ** 16 } },
@@ -38,7 +38,7 @@ export const powerAgainAndAgain: Scenario = {
   safetyMs: 12_500,
 };
 
-/** Bits of a node's disk change, one at a time, in the middle of a log that others hold, too. */
+/** Single bits flip on one node's disk, in the middle of a log that other nodes also have. */
 export const rotInTheMiddle: Scenario = {
   ...base,
   seed: 2,
@@ -51,7 +51,7 @@ export const rotInTheMiddle: Scenario = {
   safetyMs: 2_500,
 };
 
-/** Some writes cause a snapshot. The power goes before the next sync. */
+/** Some writes trigger a snapshot, and the power fails before the next sync. */
 export const powerAfterSnapshot: Scenario = {
   ...base,
   options: { ...base.options, checkpointBytes: 2 ** 12, disk: { segmentBytes: 2 ** 13 } },

@@ -2,7 +2,10 @@
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { apart, base, campaign, crash, small, stubborn, writes } from '../plan.js';
 
-/** n1 has the longest log, n2 and n3 the newer entries; then n2 dies and n3 alone knows them. */
+/**
+ * n1 has the longest log, but n2 and n3 have newer entries. Then n2 crashes, which leaves n3 as the
+ * only running node with those entries.
+ */
 export const longAgainstNew: Scenario = {
   ...base,
   options: stubborn,
@@ -19,7 +22,7 @@ export const longAgainstNew: Scenario = {
   safetyMs: 4_000,
 };
 
-/** All nodes begin at once, and nobody is faster than the others. */
+/** All nodes start at the same time and run at the same speed. */
 export const begunAtOnce: Scenario = {
   ...base,
   options: { ...base.options, electionTicksMax: 60 },
@@ -27,7 +30,7 @@ export const begunAtOnce: Scenario = {
   operations: writes({ at: 500, count: 1 }),
 };
 
-/** The long tail of n1 gives way to a few entries of n3, and then n1 starts again. */
+/** n1's long uncommitted log suffix is replaced by a few entries from n3, and then n1 restarts. */
 export const replacedBeforeRestart: Scenario = {
   ...base,
   options: stubborn,
@@ -41,13 +44,13 @@ export const replacedBeforeRestart: Scenario = {
   safetyMs: 3_000,
 };
 
-/** The same, but n1 stays, and whoever waits there for entries of its tail. */
+/** Like `replacedBeforeRestart`, but n1 keeps running while requests wait for the old entries. */
 export const replacedUnderWaiters: Scenario = {
   ...replacedBeforeRestart,
   faults: replacedBeforeRestart.faults.filter(({ fault }) => fault.kind !== 'crash'),
 };
 
-/** n1 comes back with a tail that reaches beyond the snapshot it gets; then it starts again. */
+/** n1 reconnects with a log that extends beyond the snapshot it receives, and then restarts. */
 const crossing: Scenario = {
   ...base,
   options: small,
@@ -73,7 +76,7 @@ export const replacedBeforeRestartOnDisk: Scenario = {
   options: { ...stubborn, disk: { segmentBytes: 2 ** 14 } },
 };
 
-/** The answers of the followers come in one moment, more than is applied at once. */
+/** The followers' responses arrive together, and commit more than can be applied in one step. */
 export const committedInOneMoment: Scenario = {
   ...base,
   options: { ...base.options, checkpointBytes: 2 ** 14, bulkBytes: 2 ** 18 },
@@ -87,7 +90,7 @@ export const committedInOneMoment: Scenario = {
   operations: writes({ at: 1_010, count: 80, everyMs: 1, bytes: 1_000 }),
 };
 
-/** n3 gets every snapshot twice. Each has one part, although it has some history. */
+/** n3 receives every snapshot twice. Each fits in one part, although it includes old revisions. */
 export const partsTwice: Scenario = {
   ...base,
   options: {
@@ -165,7 +168,7 @@ export const twoSnapshots: Scenario = {
 const toOld = { from: ['n2', 'n3'], to: 'n1' };
 const fromLeaders = ['request-vote', 'append-entries', 'heartbeat'];
 
-/** Answers to heartbeats of its good times reach n1 when others lead already. */
+/** Responses to n1's earlier heartbeats reach it after another node has become the leader. */
 export const confirmedLate: Scenario = {
   ...base,
   options: stubborn,
@@ -200,7 +203,7 @@ export const confirmedLate: Scenario = {
   ],
 };
 
-/** The answers to many reads at once are longer than the ring to their client. */
+/** The responses to many concurrent reads do not fit in the ring buffer to their client. */
 export const responsesWithoutSpace: Scenario = {
   ...base,
   clients: 1,

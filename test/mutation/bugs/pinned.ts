@@ -3,7 +3,7 @@ import type { PlannedFault } from '../../../src/lab/faults/fault.js';
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
 import { base, campaign, crash, stubborn, writes } from '../plan.js';
 
-/** From `from` to `to` some processes write and others read by lease, at every node. */
+/** Writes and lease reads on every node, between the times `from` and `to`. */
 function watched(from: number, to: number): PlannedOperation[] {
   const operations: PlannedOperation[] = [];
   for (let at = from; at < to; at += 2) {
@@ -25,14 +25,14 @@ function partition(at: number, until: number, who: 'isolate' | 'deaf'): PlannedF
   return { at, until, fault: { kind: 'partition', shape, mode: 'drop' } };
 }
 
-/** A follower that does not hear the leader campaigns just after the leader was cut off. */
+/** A follower that receives nothing from the leader campaigns just after the leader is isolated. */
 export const deposedWithinLease: Scenario = {
   ...base,
   faults: [partition(1_000, 1_190, 'deaf'), partition(1_190, 1_600, 'isolate')],
   operations: watched(1_192, 1_500),
 };
 
-/** The leader falls asleep with a fresh lease, and wakes up when another one has written. */
+/** The leader is paused with a fresh lease, and resumes after a new leader has committed writes. */
 export const replacedInSleep: Scenario = {
   ...base,
   faults: [
@@ -49,7 +49,7 @@ function reads(from: number, to: number): PlannedOperation[] {
   });
 }
 
-/** The order to take over is under way when the leader is cut off. */
+/** A leadership transfer is in flight when the leader is isolated. */
 export const handedOverWithinLease: Scenario = {
   ...base,
   faults: [
@@ -59,7 +59,7 @@ export const handedOverWithinLease: Scenario = {
   operations: [...reads(800, 1_000), ...watched(1_002, 1_300)],
 };
 
-/** Answers to heartbeats come late, and the last of them when others may lead already. */
+/** Heartbeat responses are delayed, and the last ones arrive when there may be a new leader. */
 export const answeredLate: Scenario = {
   ...base,
   faults: [
@@ -78,7 +78,7 @@ export const answeredLate: Scenario = {
   operations: watched(900, 1_400),
 };
 
-/** A leader gets its office back, and after that the acknowledgements of its first time. */
+/** A former leader is elected again, and then receives acknowledgements from its earlier term. */
 export const acknowledgedBefore: Scenario = {
   ...base,
   nodes: 5,
@@ -112,7 +112,7 @@ export const acknowledgedBefore: Scenario = {
   safetyMs: 3_500,
 };
 
-/** A leader that is cut off, and whose thread gets to run now and then only. */
+/** The leader is isolated, and its thread runs only occasionally. */
 export const stalledWithinLease: Scenario = {
   ...base,
   seed: 2,
@@ -131,7 +131,7 @@ export const stalledWithinLease: Scenario = {
   operations: watched(1_150, 1_500),
 };
 
-/** A leader that is cut off is told to end. */
+/** An isolated leader is told to terminate. */
 export const diesSlowly: Scenario = {
   ...base,
   seed: 4,
@@ -142,7 +142,10 @@ export const diesSlowly: Scenario = {
   operations: watched(900, 1_300),
 };
 
-/** One leader dies after the other, while a follower lags. Some hear of it late, some never. */
+/**
+ * Leaders crash one after another while a follower lags. Some nodes are notified of a crash late,
+ * and some never.
+ */
 export const calledAgainAndAgain: Scenario = {
   ...base,
   seed: 7,
@@ -157,7 +160,7 @@ export const calledAgainAndAgain: Scenario = {
   safetyMs: 6_500,
 };
 
-/** A node hears of a death when the successor already leads, and has just been cut off. */
+/** A node is notified of the leader's crash when a new leader exists and has just been isolated. */
 export const toldLate: Scenario = {
   ...base,
   seed: 2,
@@ -165,7 +168,7 @@ export const toldLate: Scenario = {
   operations: watched(1_200, 1_500),
 };
 
-/** A leader that is cut off takes writes. The next one puts other writes at the same indexes. */
+/** An isolated leader accepts writes, and the next leader puts other writes at the same indexes. */
 export const overwritten: Scenario = {
   ...base,
   options: { ...stubborn, requestTimeoutMs: 3_000 },
@@ -180,7 +183,7 @@ export const overwritten: Scenario = {
   ],
 };
 
-/** Five writes arrive during each sync, and the followers are near, so the leader holds writes. */
+/** Five writes arrive during each sync and the network is fast, so the leader holds writes back. */
 export const steadyOnSlowDisks: Scenario = {
   ...base,
   options: { ...base.options, disk: { segmentBytes: 2 ** 16, syncMs: 10 } },

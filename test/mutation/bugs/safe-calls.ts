@@ -15,7 +15,7 @@ const sender = editOf('client/writes/commit-sender.js');
 const once = editOf('api/writes/once.js');
 const writes = editOf('api/transaction-writes.js');
 
-/** The answers to the first client are lost, until the others have taken its place in the sessions. */
+/** Responses to the first client are lost until other clients have evicted its session. */
 const forgotten: Scenario = {
   ...base,
   clients: 3,

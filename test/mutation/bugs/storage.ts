@@ -113,7 +113,7 @@ export const storage: readonly Mutant[] = [
         find: 'if (snapshotIndex <= state.commitIndex) {',
         replace: 'if (snapshotIndex < 0) {',
       },
-      // Else what is overtaken is forgotten before it is taken.
+      // Without this edit, superseded parts are discarded before they are collected.
       {
         file: 'raft/snapshot.js',
         find: 'if (outbox.snapshotParts.length === 0)',

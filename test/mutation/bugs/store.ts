@@ -114,7 +114,7 @@ export const store: readonly Mutant[] = [
         find: 'version === 0 || revisionOf(leader, version) <= revision',
         replace: 'true',
       },
-      // Otherwise a transaction notices it, and reads again for ever.
+      // Without this edit, a transaction detects the bug and retries its reads forever.
       {
         file: 'api/run-reader.js',
         find: 'if (this.narrowTo(observation))',

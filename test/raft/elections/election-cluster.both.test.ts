@@ -1,4 +1,8 @@
-/** Elections among several nodes: pitfalls 7 to 9 and 32 of docs/internals/mutation-tests.md. */
+/**
+ * Tests leader election among several Raft nodes on a simulated network: partitions, one-way links,
+ * PreVote and CheckQuorum. Names in parentheses are similar tests in other projects. A "pitfall" is
+ * a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import type { Message } from '../../../src/raft/index.js';
 import { soak, test } from '../../support/soak.js';
 import { only, preVote, preVoteAnswer, vote } from '../harness/messages.js';
@@ -12,7 +16,7 @@ function leaderOf(net: TestNetwork, ticksMax = 60): string {
   return net.leader?.id ?? '';
 }
 
-test('leader lost, back, quorum lost, quorum back (MIT raft TestReElection3A)', (t) => {
+test('an isolated leader is replaced, and no leader exists without a quorum (MIT raft TestReElection3A)', (t) => {
   const net = new TestNetwork({ size: 3, seed: 2 });
   const first = leaderOf(net);
   const others = [...net.nodes.keys()].filter((id) => id !== first);
@@ -33,7 +37,7 @@ test('leader lost, back, quorum lost, quorum back (MIT raft TestReElection3A)', 
   t.true(['n1', 'n2', 'n3'].includes(leaderOf(net)));
 });
 
-test('nine rounds of three random isolations of seven (MIT raft TestManyElections3A)', (t) => {
+test('seven nodes keep electing leaders as random minorities are isolated (MIT raft TestManyElections3A)', (t) => {
   const net = new TestNetwork({ size: 7, seed: 3 });
   const leaders = new Set([leaderOf(net)]);
   for (let round = 0; round < 9; round += 1) {
@@ -44,13 +48,13 @@ test('nine rounds of three random isolations of seven (MIT raft TestManyElection
     leaders.add(leaderOf(net));
   }
 
-  // The invariants have seen one leader a term.
+  // The invariant checker has verified that each term had at most one leader.
   t.true(leaders.size > 1, 'a leader was isolated and replaced');
 });
 
 for (const preVoteOn of [true, false]) {
-  const effect = preVoteOn ? 'does not raise' : 'raises (so the test can fail)';
-  test(`isolation with pre-vote ${preVoteOn} ${effect} the term (openraft t12_pre_vote)`, (t) => {
+  const effect = preVoteOn ? 'does not raise' : 'raises';
+  test(`with PreVote ${preVoteOn}, isolating a follower ${effect} the term (openraft t12_pre_vote)`, (t) => {
     const net = new TestNetwork({ size: 3, preVote: preVoteOn });
     const head = leaderOf(net);
     const lonely = head === 'n3' ? 'n2' : 'n3';
@@ -69,7 +73,7 @@ for (const preVoteOn of [true, false]) {
 }
 
 for (const preVoteOn of [true, false]) {
-  test(`two candidates, a cut between them, pre-vote ${preVoteOn} (etcd TestDuelingCandidates)`, (t) => {
+  test(`a candidate with an outdated log deposes the leader only without PreVote: preVote is ${preVoteOn} (etcd TestDuelingCandidates)`, (t) => {
     const net = new TestNetwork({ size: 3, preVote: preVoteOn, checkQuorum: false });
     net.cut('n1-n3');
 
@@ -92,7 +96,7 @@ for (const preVoteOn of [true, false]) {
   });
 }
 
-test('a leader of three with no active peer steps down (etcd TestLeaderStepdownWhenQuorumLost)', (t) => {
+test('a leader that can reach neither of its two followers steps down (etcd TestLeaderStepdownWhenQuorumLost)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n1');
@@ -103,7 +107,7 @@ test('a leader of three with no active peer steps down (etcd TestLeaderStepdownW
   t.is(net.node('n1').raft.leaderId, undefined);
 });
 
-test('a leader of three with one active peer stays (etcd TestLeaderStepdownWhenQuorumActive)', (t) => {
+test('a leader that can reach one of its two followers stays leader (etcd TestLeaderStepdownWhenQuorumActive)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -113,7 +117,7 @@ test('a leader of three with one active peer stays (etcd TestLeaderStepdownWhenQ
   t.is(net.leader?.id, 'n1');
 });
 
-test('two nodes apart know no leader (hashicorp TestRaft_LeaderLeaseExpire)', (t) => {
+test('when a two-node cluster is partitioned, neither node reports a leader (hashicorp TestRaft_LeaderLeaseExpire)', (t) => {
   const net = new TestNetwork({ size: 2 });
   leaderOf(net);
   net.isolate('n1');
@@ -123,7 +127,7 @@ test('two nodes apart know no leader (hashicorp TestRaft_LeaderLeaseExpire)', (t
   for (const { raft } of net.nodes.values()) t.is(raft.leaderId, undefined);
 });
 
-test('the others replace a leader that cannot speak (tigerbeetle, receive-only)', (t) => {
+test('a leader that can receive but not send is replaced (tigerbeetle, receive-only)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -150,7 +154,7 @@ test('a follower that can receive but not send never campaigns (tigerbeetle, asy
   t.is(net.node('n1').raft.currentTerm, 1);
 });
 
-test('a follower that cannot receive requests pre-votes in vain (openraft t14_one_way_isolation)', (t) => {
+test('a follower that can send but not receive stays a pre-candidate, and the leader stays (openraft t14_one_way_isolation)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -181,7 +185,7 @@ test('pitfall 8: a node that can send but not receive raises no term and never d
 });
 
 for (const preVoteOn of [true, false]) {
-  test(`a stuck candidate is freed, pre-vote ${preVoteOn} (etcd TestFreeStuckCandidateWithCheckQuorum)`, (t) => {
+  test(`a node with a higher term deposes the leader once and then rejoins, with preVote ${preVoteOn} (etcd TestFreeStuckCandidateWithCheckQuorum)`, (t) => {
     const each = (id: string) => ({
       terms: id === 'n3' ? [1] : [1, 1],
       hardState: { currentTerm: id === 'n3' ? 3 : 1 },
@@ -208,7 +212,7 @@ for (const preVoteOn of [true, false]) {
   });
 }
 
-test('pitfall 7: a pre-vote changes neither term nor vote nor timer of the voter', (t) => {
+test("pitfall 7: a pre-vote request does not change the voter's term, vote or election timer", (t) => {
   const node = follower({ hardState: { currentTerm: 1, votedFor: 'n3' }, preVote: true });
   node.tick(12 - 3);
 
@@ -235,7 +239,7 @@ test("pitfall 7: a granted pre-vote carries the requested term, a rejected one t
   t.deepEqual([yes?.granted, yes?.term], [true, 9]);
 });
 
-test('pitfall 7: stale consent starts no second campaign', (t) => {
+test('pitfall 7: a stale pre-vote grant does not start a second campaign', (t) => {
   const node = follower({ preVote: true });
   node.tick(10);
   const consent = preVoteAnswer({ term: 1 });
@@ -251,7 +255,7 @@ test('pitfall 7: stale consent starts no second campaign', (t) => {
   t.deepEqual([node.raft.role, node.raft.currentTerm], ['pre-candidate', 1]);
 });
 
-test('a granted pre-vote is not a vote (etcd TestCandidateDeliversPreCandidateSelfVote…)', (t) => {
+test('a granted pre-vote does not count as a vote (etcd TestCandidateDeliversPreCandidateSelfVote…)', (t) => {
   const node = follower({ preVote: true });
   node.isDiskSlow = true;
   node.tick(10);
@@ -265,7 +269,7 @@ test('a granted pre-vote is not a vote (etcd TestCandidateDeliversPreCandidateSe
   t.is(node.raft.role, 'leader');
 });
 
-test('pitfall 7: a stale node that returns as the leader goes does not block the election', (t) => {
+test('pitfall 7: a stale node that reconnects just as the leader is isolated does not block the election', (t) => {
   const net = new TestNetwork({ size: 3, seed: 5 });
   net.elect('n1');
   net.isolate('n3');
@@ -279,7 +283,7 @@ test('pitfall 7: a stale node that returns as the leader goes does not block the
   t.is(net.leader?.id, 'n2');
 });
 
-test('pitfall 7: a node of higher term and older log does not freeze the cluster', (t) => {
+test('pitfall 7: a node with a higher term but an older log does not prevent a leader from being elected', (t) => {
   const each = (id: string) => ({
     terms: id === 'n3' ? [1] : [1, 1],
     hardState: { currentTerm: id === 'n3' ? 9 : 1 },
@@ -291,25 +295,28 @@ test('pitfall 7: a node of higher term and older log does not freeze the cluster
   t.not(net.leader?.id, 'n3');
 });
 
-soak('pitfall 32: with independent generators few of 1,000 elections are split', (t) => {
-  const net = new TestNetwork({ ...basic, size: 5, seed: 32 });
-  const elections = 1000;
-  let terms = 0;
-  for (let i = 0; i < elections; i += 1) {
-    net.until(() => net.leader !== undefined, 100);
-    const { leader } = net;
-    if (leader === undefined) break;
-    terms = leader.raft.currentTerm;
-    leader.crash();
-    net.until(() => net.leader !== undefined, 100);
-    leader.restart();
-  }
+soak(
+  'pitfall 32: with independently randomized timeouts, 1,000 elections take at most 1,500 terms',
+  (t) => {
+    const net = new TestNetwork({ ...basic, size: 5, seed: 32 });
+    const elections = 1000;
+    let terms = 0;
+    for (let i = 0; i < elections; i += 1) {
+      net.until(() => net.leader !== undefined, 100);
+      const { leader } = net;
+      if (leader === undefined) break;
+      terms = leader.raft.currentTerm;
+      leader.crash();
+      net.until(() => net.leader !== undefined, 100);
+      leader.restart();
+    }
 
-  // Five nodes and ten ticks to choose from: now and then two fire in the same tick.
-  t.true(terms <= elections * 1.5, `${terms} terms for ${elections} leaders`);
-});
+    // With five nodes and ten possible timeouts, two timers sometimes expire in the same tick.
+    t.true(terms <= elections * 1.5, `${terms} terms for ${elections} leaders`);
+  },
+);
 
-test('a restarted voter protects a leader that may have contacted it just before (§6)', (t) => {
+test('a voter that has just restarted rejects pre-votes, because a leader may still hold a lease (§6)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.node('n2').crash();
@@ -326,7 +333,7 @@ test('a restarted voter protects a leader that may have contacted it just before
   t.is(only(answers, 'pre-vote-response')[0]?.granted, false);
 });
 
-test('nodes that lack a committed entry elect none of themselves', (t) => {
+test('no leader is elected if every node lacks an entry that is known to be committed', (t) => {
   const net = new TestNetwork({ size: 3, seed: 1 });
 
   for (const { raft } of net.nodes.values()) raft.leaderEnded(0, { committed: 5 });
@@ -335,7 +342,7 @@ test('nodes that lack a committed entry elect none of themselves', (t) => {
   t.is(net.leader, undefined);
 });
 
-test('with startTicks, no node campaigns at first, and leaderEnded() shortens the wait', (t) => {
+test('with startTicks, no node campaigns at first, and leaderEnded() shortens that initial wait', (t) => {
   const net = new TestNetwork({ size: 3, seed: 1, startTicks: 10_000 });
   net.tick(200);
   t.is(net.leader, undefined);

@@ -1,3 +1,7 @@
+/**
+ * Tests `raft.election`, which reports a node's election timer and why it rejected recent vote
+ * requests.
+ */
 import test from 'ava';
 import { heartbeat, requestVote } from '../harness/messages.js';
 import { follower, leader } from '../harness/roles.js';
@@ -9,18 +13,22 @@ const ask = (from, term, lastLogIndex = 1, kind = 'request-vote') => ({
 const voter = () => follower({ terms: [1], hardState: { currentTerm: 2 }, checkQuorum: false });
 
 for (const [name, messages, reasons] of [
-  ['a granted vote', [ask('n2', 3), ask('n2', 3)], []],
-  ['an earlier term', [ask('n2', 1)], ['old-term']],
-  ['a pre-vote for this term', [ask('n2', 2, 1, 'pre-vote')], ['old-term']],
-  ['a shorter log', [ask('n2', 3, 0, 'pre-vote'), ask('n2', 3, 0)], ['old-log', 'old-log']],
-  ['a second candidate', [ask('n2', 3), ask('n3', 3)], ['has-voted']],
+  ['none if the vote is granted', [ask('n2', 3), ask('n2', 3)], []],
+  ['old-term for a request from an earlier term', [ask('n2', 1)], ['old-term']],
+  ['old-term for a pre-vote in the current term', [ask('n2', 2, 1, 'pre-vote')], ['old-term']],
   [
-    'a leader',
+    'old-log for a shorter log',
+    [ask('n2', 3, 0, 'pre-vote'), ask('n2', 3, 0)],
+    ['old-log', 'old-log'],
+  ],
+  ['has-voted for a second candidate', [ask('n2', 3), ask('n3', 3)], ['has-voted']],
+  [
+    'has-leader while there is a leader',
     [heartbeat({ from: 'n2', term: 2 }), ask('n3', 3, 1, 'pre-vote'), ask('n3', 2)],
     ['has-leader', 'has-leader'],
   ],
 ]) {
-  test(`the reasons for rejections: ${name}`, (t) => {
+  test(`the status lists the reason for each rejected vote: ${name}`, (t) => {
     const node = voter();
 
     node.step(...messages);
@@ -32,7 +40,7 @@ for (const [name, messages, reasons] of [
   });
 }
 
-test('only the most recent rejections are kept', (t) => {
+test('the status keeps only the eight most recent rejections', (t) => {
   const node = voter();
 
   node.step(...Array(20).fill(ask('n2', 1)));
@@ -43,7 +51,7 @@ test('only the most recent rejections are kept', (t) => {
   );
 });
 
-test('a node campaigns just when its timer says, and a leader has none', (t) => {
+test('a follower campaigns exactly when its reported timer runs out, and a leader reports no timer', (t) => {
   const node = voter();
   node.tick();
   node.step(heartbeat({ from: 'n2', term: 2 }));

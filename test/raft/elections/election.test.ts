@@ -1,4 +1,8 @@
-/** Elections on single cores: pitfalls 1 to 6 of docs/internals/mutation-tests.md. */
+/**
+ * Tests the voting rules and election timeouts of a single Raft node, which receives hand-written
+ * messages. Names in parentheses are similar tests in other projects. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { append, appended, heartbeat, only, requestVote, vote } from '../harness/messages.js';
@@ -6,7 +10,7 @@ import { candidate, follower, leader, storedVote } from '../harness/roles.js';
 
 const votersOf = (size: number): string[] => Array.from({ length: size }, (_, i) => `n${i + 1}`);
 
-/** All ways in which the given number of voters can answer. */
+/** Returns every combination of responses from `count` voters. */
 function answersOf(count: number): ('yes' | 'no' | 'silent')[][] {
   if (count === 0) return [[]];
   return answersOf(count - 1).flatMap((rest) =>
@@ -15,7 +19,7 @@ function answersOf(count: number): ('yes' | 'no' | 'silent')[][] {
 }
 
 for (const size of [1, 3, 5]) {
-  test(`every outcome of a voting round of ${size} (etcd TestLeaderElectionInOneRoundRPC)`, (t) => {
+  test(`in a cluster of ${size}, a candidate wins, loses or waits according to the majority of responses (etcd TestLeaderElectionInOneRoundRPC)`, (t) => {
     for (const answers of answersOf(size - 1)) {
       const node = candidate({ voters: votersOf(size) });
 
@@ -51,7 +55,7 @@ for (const { votedFor, from, granted } of [
   { votedFor: 'n2', from: 'n3', granted: false },
   { votedFor: 'n3', from: 'n2', granted: false },
 ]) {
-  test(`with its vote at ${votedFor}, ${from} asking: ${granted} (etcd TestFollowerVote)`, (t) => {
+  test(`a node that voted for ${votedFor} responds to a vote request from ${from} with granted: ${granted} (etcd TestFollowerVote)`, (t) => {
     const hardState = { currentTerm: 1, ...(votedFor === undefined ? {} : { votedFor }) };
     const node = follower({ hardState });
     node.isDiskSlow = true;
@@ -66,7 +70,7 @@ for (const { votedFor, from, granted } of [
 }
 
 for (const role of ['follower', 'candidate'] as const) {
-  test(`every election timeout of a ${role} occurs (etcd TestFollowerElectionTimeoutRandomized)`, (t) => {
+  test(`a ${role}'s election timeout takes every value in the configured range (etcd TestFollowerElectionTimeoutRandomized)`, (t) => {
     const prng = new Prng('timeouts');
     const seen = new Set<number>();
     for (let round = 0; round < 500; round += 1) {
@@ -76,7 +80,7 @@ for (const role of ['follower', 'candidate'] as const) {
         voters: votersOf(3),
       });
       const { currentTerm } = node.raft;
-      // The candidate maker waited ten ticks; a timeout above that leaves it a follower.
+      // `candidate()` waits ten ticks, so a node with a longer timeout is still a follower.
       if (role === 'candidate' && node.raft.role !== 'candidate') continue;
       let ticks = 0;
       while (node.raft.currentTerm === currentTerm) {
@@ -93,7 +97,7 @@ for (const role of ['follower', 'candidate'] as const) {
   });
 }
 
-test('few timeouts of five nodes collide (etcd TestFollowersElectionTimeoutNonconflict) @slow', (t) => {
+test('the first timeouts of five nodes collide in at most 30% of elections (etcd TestFollowersElectionTimeoutNonconflict) @slow', (t) => {
   const rounds = 1000;
   let collisions = 0;
   const generators = votersOf(5).map((id) => new Prng('collisions').fork(id));
@@ -112,7 +116,7 @@ test('few timeouts of five nodes collide (etcd TestFollowersElectionTimeoutNonco
   t.true(collisions / rounds <= 0.3, `${collisions} of ${rounds}`);
 });
 
-test('a candidate that follows a rival keeps its vote (etcd TestCandidateFallback)', (t) => {
+test('a candidate that steps down for a leader of the same term keeps its vote (etcd TestCandidateFallback)', (t) => {
   const node = candidate();
 
   node.step(append({ term: 1, from: 'n2' }), requestVote({ term: 1, from: 'n3' }));
@@ -159,7 +163,7 @@ test('pitfall 1: a crash between a vote and its response never causes two votes 
   }
 });
 
-test('pitfall 2: term and vote travel to storage together, in one hard state', (t) => {
+test('pitfall 2: a new term and its vote are persisted together, in one hard state', (t) => {
   const node = follower({ hardState: { currentTerm: 1, votedFor: 'n3' } });
 
   node.raft.step(requestVote({ term: 2 }));
@@ -167,7 +171,7 @@ test('pitfall 2: term and vote travel to storage together, in one hard state', (
   t.deepEqual(node.raft.ready().hardState, { currentTerm: 2, votedFor: 'n2' });
 });
 
-test('pitfall 2: a new term without a vote forgets the old vote in the same write', (t) => {
+test('pitfall 2: entering a new term without voting clears the old vote in the same write', (t) => {
   const node = follower({ hardState: { currentTerm: 1, votedFor: 'n3' } });
 
   node.raft.step(heartbeat({ term: 2 }));
@@ -197,7 +201,7 @@ test('pitfall 3: a leader that loses its quorum keeps its vote', (t) => {
   t.is(only(node.sent(), 'request-vote-response')[0]?.granted, false);
 });
 
-test('a node that knows the leader of the term gives its unspent vote to nobody', (t) => {
+test("a node that knows the current term's leader rejects vote requests, even if it has not voted", (t) => {
   const node = follower();
   node.step(append({ term: 1, from: 'n2' }));
 
@@ -206,7 +210,7 @@ test('a node that knows the leader of the term gives its unspent vote to nobody'
   t.is(only(node.sent(), 'request-vote-response')[0]?.granted, false);
 });
 
-test('pitfall 4: acknowledgements are a set of nodes: a doubled one does not commit', (t) => {
+test('pitfall 4: repeated acknowledgements from one follower count once, and do not commit an entry', (t) => {
   const node = leader({ voters: votersOf(5) });
 
   for (let i = 0; i < 4; i += 1) node.step(appended({ term: 1, matchIndex: 1, from: 'n2' }));
@@ -214,7 +218,7 @@ test('pitfall 4: acknowledgements are a set of nodes: a doubled one does not com
   t.is(node.raft.commitIndex, 0);
 });
 
-test('pitfall 4: a voter that restarts in the middle of an election counts once', (t) => {
+test('pitfall 4: a voter that restarts during an election and votes again is counted once', (t) => {
   const node = candidate({ voters: votersOf(5) });
   const voter = follower({ id: 'n2', voters: votersOf(5) });
   const request = requestVote({ term: 1, from: 'n1', to: 'n2' });
@@ -229,7 +233,7 @@ test('pitfall 4: a voter that restarts in the middle of an election counts once'
   t.is(node.raft.role, 'candidate');
 });
 
-test('pitfall 5: votes and acknowledgements of unknown nodes count for nothing', (t) => {
+test('pitfall 5: votes and acknowledgements from unknown nodes are ignored', (t) => {
   const node = candidate();
   for (const from of ['n8', 'n9']) node.step(vote({ term: 1, from }));
   t.is(node.raft.role, 'candidate');
@@ -248,7 +252,7 @@ test('pitfall 5: a response from an unknown node does not change the term', (t) 
   t.is(node.raft.currentTerm, 1);
 });
 
-test('pitfall 5: votes of learners count for nothing', (t) => {
+test('pitfall 5: votes from learners are ignored', (t) => {
   const node = candidate({ voters: votersOf(3), learners: ['n4', 'n5'] });
 
   for (const from of ['n4', 'n5']) node.step(vote({ term: 1, from }));
@@ -256,7 +260,7 @@ test('pitfall 5: votes of learners count for nothing', (t) => {
   t.is(node.raft.role, 'candidate');
 });
 
-test('pitfall 6: the later last term wins even with the shorter log, in both directions', (t) => {
+test('pitfall 6: when logs are compared for a vote, a later last term outranks a longer log', (t) => {
   const long = follower({ terms: [1, 1, 1] });
   const late = follower({ terms: [2] });
 
@@ -267,7 +271,7 @@ test('pitfall 6: the later last term wins even with the shorter log, in both dir
   t.is(only(late.sent(), 'request-vote-response')[0]?.granted, false);
 });
 
-test('pitfall 32: ticks beyond 2^31 neither overflow nor stall a timer', (t) => {
+test('pitfall 32: tick counts above 2^31 neither overflow nor stall a timer', (t) => {
   const node = follower({ electionTicksMin: 2 ** 32, electionTicksMax: 2 ** 32 });
 
   for (let i = 0; i < 1000; i += 1) node.raft.tick(2 ** 40);

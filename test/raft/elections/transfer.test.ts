@@ -1,4 +1,8 @@
-/** Leadership transfer: pitfall 10 of docs/internals/mutation-tests.md. */
+/**
+ * Tests leadership transfer, in which the leader brings a target node up to date and then sends it
+ * TimeoutNow to start an election. Names in parentheses are similar tests in other projects. A
+ * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import {
   append,
@@ -14,10 +18,10 @@ import { follower, leader, progressOf } from '../harness/roles.js';
 const basic = { preVote: false, checkQuorum: false };
 
 for (const protects of [false, true]) {
-  const mode = protects ? 'with pre-vote and CheckQuorum' : 'without';
+  const mode = protects ? 'with pre-vote and CheckQuorum' : 'without pre-vote or CheckQuorum';
   const options = { size: 3, preVote: protects, checkQuorum: protects };
 
-  test(`to an equal follower, ${mode} (etcd TestLeaderTransferToUpToDateNode)`, (t) => {
+  test(`leadership is transferred to an up-to-date follower, ${mode} (etcd TestLeaderTransferToUpToDateNode)`, (t) => {
     const net = new TestNetwork(options);
     net.elect('n1');
 
@@ -33,7 +37,7 @@ for (const protects of [false, true]) {
     t.true(net.propose('n2', 'x').accepted);
   });
 
-  test(`to one that lacks entries, which gets them first, ${mode} (etcd …ToSlowFollower)`, (t) => {
+  test(`a lagging target receives its missing entries and becomes the leader, ${mode} (etcd …ToSlowFollower)`, (t) => {
     const net = new TestNetwork(options);
     net.elect('n1');
     net.isolate('n3');
@@ -48,7 +52,7 @@ for (const protects of [false, true]) {
   });
 }
 
-test('asked at a follower it names the leader (etcd …ToUpToDateNodeFromFollower)', (t) => {
+test('a follower rejects a transfer request, and names the leader if it knows one (etcd …ToUpToDateNodeFromFollower)', (t) => {
   const node = follower();
 
   t.deepEqual(node.transfer('n2'), { accepted: false, reason: 'not-leader' });
@@ -57,7 +61,7 @@ test('asked at a follower it names the leader (etcd …ToUpToDateNodeFromFollowe
   t.deepEqual(node.transfer('n3'), { accepted: false, reason: 'not-leader', leaderId: 'n2' });
 });
 
-test('the order leaves only when the target has the last entry', (t) => {
+test('the leader sends TimeoutNow only once the target has acknowledged the last entry', (t) => {
   const node = leader();
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');
@@ -79,7 +83,7 @@ for (const { to, reason } of [
   { to: 'n9', reason: 'unknown-node' },
   { to: 'n4', reason: 'learner' },
 ] as const) {
-  test(`${to} cannot take over: ${reason} (etcd TestLeaderTransferToSelf, …NonExistingNode)`, (t) => {
+  test(`a transfer to ${to} is rejected as ${reason} (etcd TestLeaderTransferToSelf, …NonExistingNode)`, (t) => {
     const node = leader({ learners: ['n4'] });
 
     const result = node.transfer(to);
@@ -91,7 +95,7 @@ for (const { to, reason } of [
   });
 }
 
-test('pitfall 10: the order to take over does nothing at a learner (raft-rs …_to_learner)', (t) => {
+test('pitfall 10: a learner does not campaign when it receives TimeoutNow (raft-rs …_to_learner)', (t) => {
   const learner = follower({ voters: ['n2', 'n3'], learners: ['n1'] });
 
   learner.step(timeoutNow({ term: 1 }));
@@ -110,7 +114,7 @@ test('TimeoutNow has no effect on a node that is not a member (etcd TestTransfer
   t.is(outsider.raft.role, 'follower');
 });
 
-test('the same target again does not extend the time limit (etcd …SecondTransferToSameNode)', (t) => {
+test('repeating a transfer to the same target does not extend its timeout (etcd …SecondTransferToSameNode)', (t) => {
   const node = leader();
   node.transfer('n2');
 
@@ -123,7 +127,7 @@ test('the same target again does not extend the time limit (etcd …SecondTransf
   t.is(node.raft.status().transferee, undefined);
 });
 
-test('another target replaces the first (etcd …SecondTransferToAnotherNode)', (t) => {
+test('a transfer to another target replaces the pending transfer (etcd …SecondTransferToAnotherNode)', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -166,7 +170,7 @@ test('in-flight entries commit while a transfer is pending (etcd TestLeaderTrans
   t.deepEqual(node.texts, ['x']);
 });
 
-test('a deposed leader forgets its transfer', (t) => {
+test('a deposed leader cancels its pending transfer', (t) => {
   const node = leader();
   node.transfer('n2');
 
@@ -176,7 +180,7 @@ test('a deposed leader forgets its transfer', (t) => {
   t.deepEqual(node.propose('x'), { accepted: false, reason: 'not-leader', leaderId: 'n3' });
 });
 
-test('a campaign for a transfer is flagged, and voters in contact with the leader grant it', (t) => {
+test('vote requests for a transfer have isTransfer set, so even voters in contact with the leader grant them', (t) => {
   const node = follower({ checkQuorum: true, preVote: true });
   node.step(append({ term: 1, terms: [1] }));
   node.sent();
@@ -195,7 +199,7 @@ test('a campaign for a transfer is flagged, and voters in contact with the leade
   t.is(only(voter.sent(), 'request-vote-response')[0]?.granted, true);
 });
 
-test('a late order of a former term does nothing', (t) => {
+test('a delayed TimeoutNow from an earlier term is ignored', (t) => {
   const node = follower();
   node.step(append({ term: 3 }));
 
@@ -205,7 +209,7 @@ test('a late order of a former term does nothing', (t) => {
   t.is(node.raft.currentTerm, 3);
 });
 
-test('pitfall 10: a node that was just promoted takes over, a learner never', (t) => {
+test('pitfall 10: the leader sends TimeoutNow to a voter, but not to a learner', (t) => {
   const before = leader({ voters: ['n1', 'n2'], learners: ['n3'] });
   const after = leader({ voters: ['n1', 'n2', 'n3'] });
   for (const node of [before, after]) node.step(appended({ term: 1, matchIndex: 1, from: 'n3' }));
@@ -217,7 +221,7 @@ test('pitfall 10: a node that was just promoted takes over, a learner never', (t
   t.is(only(after.sent(), 'timeout-now').length, 1);
 });
 
-test('a transfer automatically detects that the last entries sent to its target were lost', (t) => {
+test('a transfer detects that the last entries sent to its target were lost, and resends them', (t) => {
   const node = leader();
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');

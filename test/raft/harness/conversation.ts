@@ -1,8 +1,7 @@
 /**
- * Conversations: a scenario on the network, written down line by line as it happens.
- *
- * A transcript is meant to be read. Arrows are messages when they arrive (`x>` when they are lost),
- * other lines tell what a node has become or decided. `docs/transcripts/README.md` has the notation.
+ * Provides `Conversation`, which runs a scenario on the test network and records it as a readable
+ * transcript. Arrows show messages as they arrive (`x>` if they are lost), and other lines show a
+ * node's state changes and decisions. `docs/transcripts/README.md` explains the notation.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { voteRejectionEvents } from '../../../src/lab/recording/vote-rejections.js';
@@ -23,7 +22,7 @@ export class Conversation {
   readonly lines: string[] = [];
   #isQuiet = false;
   readonly #commits: Map<NodeId, number> = new Map();
-  /** The count of the last refused vote that was written down. */
+  /** The sequence number of each node's last vote rejection that was recorded. */
   readonly #refusals: WeakMap<TestNode['raft'], number> = new WeakMap();
   /** The leader of each term so far. */
   readonly #leaders: Map<number, NodeId> = new Map();
@@ -60,7 +59,7 @@ export class Conversation {
     this.lines.push('', ...lines.map((line) => `# ${line}`));
   }
 
-  /** Something is done from outside; all that follows from it is delivered. */
+  /** Performs an external action, and delivers all messages that result from it. */
   act(text: string, act: () => unknown): void {
     this.lines.push('', `> ${text}`);
     this.#hasActed = true;
@@ -68,21 +67,21 @@ export class Conversation {
     this.net.settle();
   }
 
-  /** As `act`, but messages are not written down. */
+  /** Like `act`, but does not record the messages. */
   actQuietly(text: string, act: () => unknown): void {
     this.#isQuiet = true;
     this.act(`${text} (messages omitted)`, act);
     this.#isQuiet = false;
   }
 
-  /** As `act`, but nothing is written down: for what other transcripts show. */
+  /** Like `act`, but omits the details. Use it for setup steps that other transcripts show. */
   prepare(text: string, act: () => unknown): void {
     const { length } = this.lines;
     this.act(text, act);
     this.lines.splice(length, Infinity, '', `> ${text} (details omitted)`);
   }
 
-  /** Asks a node for a change of members. A refusal is written down. */
+  /** Proposes a membership change on a node, and records a rejection. */
   change(id: NodeId, ...changes: MemberChange[]): void {
     const result = this.net.at(id, (node) => node.change(changes));
     if (!result.accepted)
@@ -98,7 +97,7 @@ export class Conversation {
     }
   }
 
-  /** The configuration that each node uses. */
+  /** Records the configuration that each node uses. */
   members(): void {
     this.lines.push('');
     for (const { id, raft } of this.net.nodes.values()) {
@@ -106,7 +105,7 @@ export class Conversation {
     }
   }
 
-  /** What the state machines have applied. */
+  /** Records what each state machine has applied. */
   states(): void {
     this.lines.push('');
     for (const { id, applied } of this.net.nodes.values()) {
@@ -131,7 +130,7 @@ export class Conversation {
 
   #noteReady(node: TestNode, ready: Ready): void {
     const { id } = node;
-    // Causes come first: a leader takes the next step of a change because it has committed.
+    // Record the commit first, because it causes the leader's next step in a membership change.
     if (this.#leaders.get(node.raft.currentTerm) === id) this.#noteCommit(id, ready);
     if (ready.leadership !== undefined) this.#noteRole(node, ready.leadership);
     this.#noteRefusals(node);

@@ -1,6 +1,6 @@
 /**
- * The invariants that hold after every delivery, whatever the network and the disks do. A violation
- * throws and so fails the test that caused it.
+ * Provides the Raft safety invariants that the test network checks after every message delivery. A
+ * violation throws, which fails the test that caused it.
  */
 import type { NodeId, Ready } from '../../../src/raft/index.js';
 import { MembershipInvariants } from './membership-invariants.js';
@@ -22,7 +22,7 @@ interface Committed {
 }
 
 export class Invariants {
-  /** Every entry that any node ever took as committed. */
+  /** Every entry that any node has ever considered committed. */
   readonly committed: Map<number, Committed> = new Map();
   readonly #nodes: ReadonlyMap<NodeId, TestNode>;
   readonly #memberships: MembershipInvariants;
@@ -30,7 +30,9 @@ export class Invariants {
   readonly #votes: Map<string, NodeId> = new Map();
   readonly #seen: Map<NodeId, Seen> = new Map();
   readonly #matches: Map<string, number> = new Map();
-  /** `index/term` to the term before and the payload: by induction this is Log Matching. */
+  /**
+   * Maps `index/term` to the previous term and the payload. By induction, this checks Log Matching.
+   */
   readonly #entries: Map<string, string> = new Map();
 
   constructor(nodes: ReadonlyMap<NodeId, TestNode>, voters: readonly NodeId[]) {
@@ -43,7 +45,7 @@ export class Invariants {
     return this.committed.size;
   }
 
-  /** A node hands out entries: each is the same wherever it turns up (Log Matching). */
+  /** Checks that each entry in a Ready batch is the same on every node (Log Matching). */
   noteReady(node: TestNode, ready: Ready): void {
     this.#memberships.noteReady(node, ready);
     for (const { index, term, payload, configuration } of ready.entries) {
@@ -56,7 +58,7 @@ export class Invariants {
     }
   }
 
-  /** A node may have changed. */
+  /** Checks the invariants for a node whose state may have changed. */
   check(node: TestNode): void {
     if (!node.isRunning) return;
     const { id, raft } = node;
@@ -91,7 +93,8 @@ export class Invariants {
   #checkVote(id: NodeId, term: number, votedFor: NodeId): void {
     const key = `${id}@${term}`;
     const known = this.#votes.get(key) ?? votedFor;
-    // A vote that was never stored may be given anew after a crash, so only stored ones bind.
+    // A vote that was never persisted may be cast again after a crash, so only persisted ones
+    // count.
     const node = this.#nodes.get(id);
     const stored = node?.disk.hardState;
     check(known === votedFor, `${key}: voted for ${known} and for ${votedFor}`);
@@ -107,13 +110,14 @@ export class Invariants {
     if (known === undefined) {
       this.#leaders.set(currentTerm, id);
       for (const [index, { term, inTerm }] of this.committed) {
-        // §5.4.3 is about leaders of later terms: late votes may still elect one of an earlier.
+        // §5.4.3 applies only to leaders of later terms. Late votes can still elect one for an
+        // earlier term.
         if (index < status.firstLogIndex || inTerm > currentTerm) continue;
         check(node.raft.termAt(index) === term, `leader ${id} of ${currentTerm} lacks ${index}`);
       }
     }
     for (const peer of this.#nodes.keys()) {
-      // A peer that is removed and added again begins anew.
+      // The match index starts over for a peer that is removed and added again.
       if (!(peer in progress)) this.#matches.delete(`${currentTerm}/${id}/${peer}`);
     }
     for (const [peer, { matchIndex, nextIndex }] of Object.entries(progress)) {
@@ -122,8 +126,8 @@ export class Invariants {
       check((this.#matches.get(key) ?? 0) <= matchIndex, `${key}: matchIndex never goes back`);
       this.#matches.set(key, matchIndex);
       const follower = this.#nodes.get(peer);
-      // An answer of its term may reach a leader that is deposed when a later one has taken the
-      // entry away again.
+      // A deposed leader may receive an acknowledgement after a later leader has replaced the
+      // entry.
       if ((follower?.disk.hardState.currentTerm ?? 0) > currentTerm) continue;
       const own = node.raft.termAt(matchIndex);
       const theirs = follower?.durableTermAt(matchIndex);

@@ -1,5 +1,5 @@
 /**
- * The table that ends each step of a transcript. A star marks what changed since the last table.
+ * Formats the table that ends each step of a transcript. A star marks a changed cell.
  *
  *     index   1    2    3     commit  term  role
  *     n1      s    1  | 2c*   2*      2*    leader*

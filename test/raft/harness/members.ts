@@ -1,4 +1,4 @@
-/** Changes of members as tests write them, and as a seed draws them. */
+/** Provides helpers for writing membership changes in tests, and for generating random ones. */
 import type { Prng } from '../../../src/base/prng.js';
 import type { Configuration, MemberChange, Message, NodeId } from '../../../src/raft/index.js';
 import { type NetworkOptions, TestNetwork } from './network.js';
@@ -10,7 +10,7 @@ export const demote = (id: NodeId): MemberChange => ({ kind: 'demote', id });
 export const remove = (id: NodeId): MemberChange => ({ kind: 'remove', id });
 export const addVoter = (id: NodeId): MemberChange[] => [addLearner(id), promote(id)];
 
-/** A network in which n1 leads, and all members know that its first entry is committed. */
+/** Creates a network in which n1 is the leader, and all members know its no-op is committed. */
 export function led(options: NetworkOptions = {}): { net: TestNetwork; n1: TestNode } {
   const net = new TestNetwork(options);
   const n1 = net.elect('n1');
@@ -26,12 +26,12 @@ export function change(net: TestNetwork, id: NodeId, ...changes: MemberChange[])
   return result.index;
 }
 
-/** True for an append that carries the entry at the index. */
+/** Whether the message is an AppendEntries that contains the entry at `index`. */
 export function carries(message: Message, index: number): boolean {
   return message.kind === 'append-entries' && message.entries.some((e) => e.index === index);
 }
 
-/** Up to four steps, each about another node, and each of which fits that node. */
+/** Generates up to four random changes, each for a different node and valid for that node. */
 export function drawChange(
   prng: Prng,
   { voters, learners }: Configuration,

@@ -1,6 +1,6 @@
 /**
- * The invariants of changes of members. What a node should count with is worked out from its log
- * and its state machine, and never from what the core has saved with a snapshot.
+ * Provides the invariants for membership changes. A node's expected configuration is derived from
+ * its log and state machine, independently of what the Raft core saved with a snapshot.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Configuration, NodeId, RaftMembership, Ready } from '../../../src/raft/index.js';
@@ -11,7 +11,7 @@ export class MembershipInvariants {
   readonly #first: RaftMembership;
   /** `index/term` of each configuration that a leader has appended. */
   readonly #appended: Set<string> = new Set();
-  /** The newest membership that the batches of each core have named. */
+  /** The newest membership that each node has reported in a Ready batch. */
   readonly #told: WeakMap<object, RaftMembership> = new WeakMap();
 
   constructor(nodes: ReadonlyMap<NodeId, TestNode>, voters: readonly NodeId[]) {
@@ -19,7 +19,7 @@ export class MembershipInvariants {
     this.#first = { index: 0, configuration: { voters, learners: [] } };
   }
 
-  /** Checks the rules under which a leader appends a configuration, and that batches tell of it. */
+  /** Checks that a leader appends a configuration only when allowed, and that Ready reports it. */
   noteReady({ id, raft }: TestNode, ready: Ready): void {
     const told = ready.membership ?? this.#told.get(raft) ?? raft.membership;
     check(told === raft.membership, `${id} is told of each configuration`);
@@ -60,7 +60,9 @@ export class MembershipInvariants {
     }
   }
 
-  /** Whether they are a quorum of a configuration that the leader had since it had the entry. */
+  /**
+   * Whether `holders` are a quorum in any configuration the leader has used since entry `index`.
+   */
   isQuorum(holders: readonly NodeId[], leader: TestNode, index: number): boolean {
     const all = [this.#first, ...membershipsOf(leader)];
     const since = all.slice(all.findLastIndex((membership) => membership.index <= index));

@@ -1,6 +1,4 @@
-/**
- * Hand-made messages. Unless told otherwise they go from n2 to n1.
- */
+/** Provides builders for Raft messages. By default, a message goes from n2 to n1. */
 import type { Message, MessageKind, MessageOf } from '../../../src/raft/index.js';
 import { encode, entryAt } from './node.js';
 
@@ -87,7 +85,7 @@ export const append = ({
   ...draft,
 });
 
-/** An acknowledgement, or a refusal when `success` is false. */
+/** An acknowledgement, or a rejection if `success` is false. */
 export const appended = (
   draft: Draft<'append-entries-response'>,
 ): MessageOf<'append-entries-response'> => ({
@@ -146,7 +144,7 @@ export const readIndexAnswer = (
   ...draft,
 });
 
-/** The messages of one kind, with the fields of that kind. */
+/** Filters messages by kind, and narrows their type. */
 export function only<K extends Message['kind']>(
   messages: readonly Message[],
   kind: K,

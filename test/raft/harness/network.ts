@@ -1,6 +1,6 @@
 /**
- * A deterministic network of cores: one queue of messages, faults drawn from one seed, and the
- * invariants checked after every step.
+ * Provides `TestNetwork`, a deterministic network of Raft nodes. It has one message queue,
+ * generates faults from one seed, and checks the invariants after every step.
  */
 import { Prng } from '../../../src/base/prng.js';
 import type { Message, NodeId, Ready } from '../../../src/raft/index.js';
@@ -10,13 +10,13 @@ import { type NodeOptions, TestNode } from './node.js';
 export interface NetworkOptions extends NodeOptions {
   readonly size?: number;
   readonly seed?: number;
-  /** Nodes that run from the start, are empty, and are no members. */
+  /** Nodes that run from the start with an empty log, but are not yet members. */
   readonly joiners?: readonly NodeId[];
-  /** What differs from node to node. */
+  /** Returns the options that are specific to one node. */
   readonly each?: (id: NodeId) => NodeOptions;
 }
 
-/** Chances, from 0 to 1, that a message is lost, doubled or overtaken. */
+/** The probabilities that a message is lost, duplicated or reordered. */
 export interface FaultRates {
   readonly loss: number;
   readonly duplication: number;
@@ -30,15 +30,15 @@ export class TestNetwork {
   readonly invariants: Invariants;
   readonly prng: Prng;
   faultRates: FaultRates = noFaults;
-  /** The chance, from 0 to 1, that a node takes the next message before it hands out a batch. */
+  /** The probability that a node receives another message before it processes its Ready batch. */
   gathering = 0;
-  /** Messages for which this answers true are lost. */
+  /** Messages for which this returns true are lost. */
   drop: (message: Message) => boolean = () => false;
-  /** Sees every message when it arrives, or when it is lost. */
+  /** Called for every message when it arrives or is lost. */
   onArrival: (message: Message, isLost: boolean) => void = () => {};
-  /** Sees every batch when a node has taken it. */
+  /** Called for every Ready batch that a node processes. */
   onReady: (node: TestNode, ready: Ready) => void = () => {};
-  /** Under way, oldest first. */
+  /** The messages in flight, oldest first. */
   queue: Message[] = [];
   readonly #cut: Set<string> = new Set();
 
@@ -89,7 +89,7 @@ export class TestNetwork {
       .sort((a, b) => b.raft.currentTerm - a.raft.currentTerm)[0];
   }
 
-  /** Does something to a node, checks the invariants, and delivers nothing. */
+  /** Runs `act` on a node and checks the invariants, without delivering any messages. */
   at<T>(id: NodeId, act: (node: TestNode) => T): T {
     const node = this.node(id);
     const result = act(node);
@@ -114,7 +114,9 @@ export class TestNetwork {
     return result;
   }
 
-  /** Lets ticks pass on all running nodes, or those named; delivers everything after each. */
+  /**
+   * Ticks the given nodes (by default, all that run), and delivers all messages after each tick.
+   */
   tick(count: number = 1, ids: readonly NodeId[] = [...this.nodes.keys()]): void {
     for (let i = 0; i < count; i += 1) {
       for (const id of ids) if (this.node(id).isRunning) this.at(id, (node) => node.tick());
@@ -122,13 +124,13 @@ export class TestNetwork {
     }
   }
 
-  /** Delivers until nothing is under way. */
+  /** Delivers messages until none are in flight. */
   settle(max: number = 100_000): void {
     for (let i = 0; i < max; i += 1) if (!this.deliver()) return;
     throw new Error(`still talking after ${max} messages: ${JSON.stringify(this.queue[0])}`);
   }
 
-  /** Delivers one message; false when none was under way. */
+  /** Delivers one message. Returns false if none was in flight. */
   deliver(): boolean {
     const { faultRates, prng, queue } = this;
     if (queue.length === 0) return false;
@@ -141,7 +143,7 @@ export class TestNetwork {
     const isLost = node?.isRunning !== true || isCut || prng.next() < faultRates.loss;
     this.onArrival(message, isLost);
     if (isLost) return true;
-    // What a node has yet to hand out is not checked.
+    // The invariants are not checked until the node processes its Ready batch.
     if (this.gathering > 0 && prng.next() < this.gathering) node.raft.step(message);
     else this.at(message.to, () => node.step(message));
     return true;
@@ -167,7 +169,7 @@ export class TestNetwork {
     }
   }
 
-  /** Ends all cuts; fault rates and drops stay. */
+  /** Restores all cut links, but keeps `faultRates` and `drop`. */
   mend(): void {
     this.#cut.clear();
   }
@@ -185,7 +187,7 @@ export class TestNetwork {
     if (!condition()) throw new Error(`not within ${ticksMax} ticks: ${what}`);
   }
 
-  /** True when one node leads and all running nodes have and know the same. */
+  /** Whether there is a leader, and all running nodes have caught up with it. */
   get isConverged(): boolean {
     const { leader, running } = this;
     if (leader === undefined) return false;

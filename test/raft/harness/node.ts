@@ -1,6 +1,7 @@
 /**
- * One core with everything that a caller owes it: a disk that survives a crash and may be slow, a
- * state machine that writes down what it applies, and an outlet for messages.
+ * Provides `TestNode`, which wraps one Raft core with everything that it needs: a simulated disk
+ * that survives crashes and can be slow, a state machine that records what it applies, and a list
+ * of sent messages.
  */
 import {
   type ChangeOptions,
@@ -32,12 +33,12 @@ export interface NodeOptions extends Settings {
   readonly isJoining?: boolean;
   /** Terms of the entries that the node finds on its disk. */
   readonly terms?: readonly number[];
-  /** What the log was compacted to. */
+  /** The index and term of the last compacted entry. */
   readonly base?: { readonly index: number; readonly term: number };
   readonly hardState?: HardState;
-  /** What the state machine finds applied when the node starts. */
+  /** The index that the state machine has already applied at startup. */
   readonly applied?: number;
-  /** Bytes of a part of a snapshot. The default is small, so that there are several. */
+  /** The size of a snapshot part. The default is small, so that there are several parts. */
   readonly partBytes?: number;
   readonly send?: (message: Message) => void;
   readonly onReady?: (node: TestNode, ready: Ready) => void;
@@ -77,13 +78,13 @@ const decoder = new TextDecoder();
 export const encode = (text: string): Uint8Array => encoder.encode(text);
 export const decode = (payload: Uint8Array): string => decoder.decode(payload);
 
-/** An entry as tests write it: the payload names it unless a text is given. */
+/** Builds a log entry. By default, its payload is `index/term`. */
 export function entryAt(index: number, term: number, text: string = `${index}/${term}`): Entry {
   const payload = encode(text);
   return { index, term, kind: 'command', byteLength: payload.byteLength, payload };
 }
 
-/** Small numbers that are easy to count in: an election takes 10 to 19 ticks, a heartbeat 2. */
+/** Small timeouts that are easy to count: 10 to 19 ticks for an election, and 2 for a heartbeat. */
 export const defaults: Required<
   Pick<RaftOptions, 'electionTicksMin' | 'electionTicksMax' | 'heartbeatTicks'>
 > = { electionTicksMin: 10, electionTicksMax: 19, heartbeatTicks: 2 };
@@ -93,20 +94,20 @@ export class TestNode {
   readonly options: NodeOptions;
   /** What is on stable storage. */
   readonly disk: Disk;
-  /** The log as a reader of the storage sees it, writes under way included. */
+  /** The log as the storage returns it, including writes that have not completed. */
   log: Entry[];
   raft: Raft;
-  /** Writes under way, oldest first. */
+  /** The writes that have not completed, oldest first. */
   writes: Write[] = [];
-  /** Writes wait for `flush()`. */
+  /** If true, writes complete only when `flush()` is called. */
   isDiskSlow = false;
-  /** Most entries that are applied in one go; the rest waits for `apply()`. */
+  /** The maximum number of entries applied in one step. The rest wait for `apply()`. */
   applyMax: number = Number.POSITIVE_INFINITY;
   isRunning = true;
   incarnation = 0;
   /** What the state machine applied, in order, since the beginning of the log. */
   applied: Applied[] = [];
-  /** Snapshots that were installed, over all incarnations. */
+  /** The number of snapshots installed, across restarts. */
   installs = 0;
   #received = '';
   /** Confirmed reads, id to index; cleared by a crash. */
@@ -171,7 +172,7 @@ export class TestNode {
     return result;
   }
 
-  /** Asks for a read and returns its id; throws when refused. */
+  /** Starts a read and returns its id. Throws if the read is rejected. */
   read(): number {
     const result = this.raft.readIndex();
     if (!result.accepted) throw new Error(`read refused: ${result.reason}`);
@@ -179,7 +180,7 @@ export class TestNode {
     return result.readId;
   }
 
-  /** Handles all batches that are due. */
+  /** Processes all pending Ready batches. */
   run(): void {
     while (this.isRunning && this.raft.hasReady()) this.#handle(this.raft.ready());
   }
@@ -208,12 +209,12 @@ export class TestNode {
     if (to >= from) this.raft.applied(to);
   }
 
-  /** Takes what was sent since the last call. */
+  /** Returns the messages that were sent since the last call. */
   sent(): Message[] {
     return this.#sent.splice(0);
   }
 
-  /** Ends the node; writes under way are lost, and with them what waited for them. */
+  /** Crashes the node. Incomplete writes are lost, as are the messages that waited for them. */
   crash(): void {
     this.isRunning = false;
     this.writes = [];
@@ -224,7 +225,7 @@ export class TestNode {
   restart(): void {
     this.incarnation += 1;
     this.log = [...this.disk.entries];
-    // The state machine starts again from what was compacted, which stands for its snapshot.
+    // The state machine restarts from the compacted entries, which represent its snapshot.
     this.applied = this.applied.filter(({ index }) => index <= this.disk.base.index);
     this.isRunning = true;
     this.raft = this.#create();
@@ -252,17 +253,17 @@ export class TestNode {
   durableTermAt(index: number): number | undefined {
     const { base, entries } = this.disk;
     if (index === base.index) return base.term;
-    // What a snapshot stands for.
+    // The entry is covered by the snapshot.
     if (index < base.index) return this.applied.find((entry) => entry.index === index)?.term;
     return entries[index - (entries[0]?.index ?? 0)]?.term;
   }
 
-  /** The log as a line: terms of the entries. */
+  /** The terms of the log's entries, in order. */
   get terms(): number[] {
     return this.log.map((entry) => entry.term);
   }
 
-  /** The texts that were applied, without the empty entries that open a term. */
+  /** The applied commands as text, without the no-op entries that start each term. */
   get texts(): string[] {
     return this.applied.map(({ text }) => text).filter((text) => text !== '');
   }
@@ -319,7 +320,7 @@ export class TestNode {
     if (first !== undefined) {
       disk.entries = disk.entries.filter(({ index }) => index < first).concat(write.entries);
     }
-    // The log may have been compacted as far meanwhile: what follows is all that is left of it.
+    // Skip the snapshot if the log has already been compacted that far.
     if (write.snapshot !== undefined && write.snapshot.index > disk.base.index) {
       disk.entries = behind(disk.entries, write.snapshot);
       disk.base = write.snapshot;
@@ -329,7 +330,7 @@ export class TestNode {
     this.raft.durable(last.index, last.term, write.batch);
   }
 
-  /** Puts parts together; a whole snapshot becomes the state. */
+  /** Collects snapshot parts, and installs the snapshot once it is complete. */
   #receive(parts: Ready['snapshotParts']): Write['snapshot'] {
     let installed: Write['snapshot'];
     for (const part of parts) {
@@ -368,7 +369,7 @@ export class TestNode {
   }
 }
 
-/** The log behind a snapshot, if it goes on there (§7). */
+/** Returns the entries after a snapshot, if the log matches the snapshot (§7). */
 function behind(log: readonly Entry[], { index, term }: { index: number; term: number }): Entry[] {
   const continues = log.some((entry) => entry.index === index && entry.term === term);
   return continues ? log.filter((entry) => entry.index > index) : [];

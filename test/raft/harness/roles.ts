@@ -1,5 +1,6 @@
 /**
- * Cores in a given role, as the paper has it: without PreVote and CheckQuorum unless asked for.
+ * Provides functions that create a Raft node in a given role. As in the Raft paper, PreVote and
+ * CheckQuorum are off unless the options enable them.
  */
 import type { NodeId, ProgressStatus } from '../../../src/raft/index.js';
 import { vote } from './messages.js';
@@ -11,7 +12,7 @@ export function follower(options: NodeOptions = {}): TestNode {
   return new TestNode({ ...plain, ...options });
 }
 
-/** A candidate of the term after its last one; what it sent so far is forgotten. */
+/** Creates a candidate in the next term, and discards the messages that it has sent. */
 export function candidate(options: NodeOptions = {}): TestNode {
   const node = follower(options);
   node.tick(node.options.electionTicksMin ?? 10);
@@ -20,13 +21,13 @@ export function candidate(options: NodeOptions = {}): TestNode {
 }
 
 /**
- * A leader elected by all voters, its noop appended and sent; what it sent so far is forgotten.
- * With `term` it leads that term.
+ * Creates a leader that all voters have elected and that has sent its no-op, and discards the
+ * messages that it has sent. `term` sets the term that it leads.
  */
 export function leader({ term, ...options }: NodeOptions & { term?: number } = {}): TestNode {
   const currentTerm = term === undefined ? undefined : { hardState: { currentTerm: term - 1 } };
   const node = new TestNode({ ...plain, ...options, ...currentTerm });
-  // Past the time for which a node that restarts protects a leader it may have heard.
+  // Wait out the period in which a restarted node honors a previous leader's lease.
   node.tick(node.options.electionTicksMin ?? 10);
   if (node.raft.role === 'follower') node.campaign();
   const campaign = node.sent();
@@ -47,12 +48,12 @@ export function leader({ term, ...options }: NodeOptions & { term?: number } = {
   return node;
 }
 
-/** Who got the vote of a node, as stored. */
+/** Returns the node's persisted `votedFor`. */
 export function storedVote(node: TestNode): NodeId | undefined {
   return node.disk.hardState.votedFor;
 }
 
-/** How a leader sees a peer. */
+/** Returns the leader's replication progress for a peer. */
 export function progressOf(node: TestNode, peer: NodeId): ProgressStatus {
   const progress = node.raft.status().progress?.[peer];
   if (progress === undefined) throw new Error(`${node.id} has no progress of ${peer}`);

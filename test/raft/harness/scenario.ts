@@ -1,6 +1,6 @@
 /**
- * A test that plays a conversation, and compares it with its transcript in `docs/transcripts/`.
- * After a change of the core, write the transcripts anew, and review their diff:
+ * Provides `scenario()`, a test that compares a run with its transcript in `docs/transcripts/`.
+ * After changing the Raft core, regenerate the transcripts and review their diff:
  *
  *     UPDATE_SCENARIOS=1 npx ava test/raft/scenarios*.test.ts
  */
@@ -12,7 +12,7 @@ import type { NetworkOptions } from './network.js';
 const folder = new URL('../../../../docs/transcripts/', import.meta.url);
 const { UPDATE_SCENARIOS } = process.env;
 
-/** Raft as in the paper, without the two extensions of the dissertation. */
+/** Raft as in the paper, without PreVote and CheckQuorum. */
 export const basic: NetworkOptions = { preVote: false, checkQuorum: false };
 
 export function scenario(
@@ -20,7 +20,7 @@ export function scenario(
   options: NetworkOptions,
   play: (c: Conversation) => void,
 ): void {
-  test(`transcript: ${name.replaceAll('-', ' ')}`, (t) => {
+  test(`the scenario '${name.replaceAll('-', ' ')}' matches its stored transcript`, (t) => {
     const conversation = new Conversation(options);
     play(conversation);
     const transcript = conversation.finish();

@@ -1,5 +1,6 @@
 /**
- * Turmoil: a random history of faults and work on the network, all from one seed.
+ * Provides `runTurmoil()`, which runs random faults, writes and reads on the test network, all
+ * generated from one seed.
  */
 
 import { drawChange } from './members.js';
@@ -12,27 +13,29 @@ export interface TurmoilOptions extends NetworkOptions {
   readonly faultRates?: FaultRates;
   /** Writes take time, up to a few steps. */
   readonly hasSlowDisks?: boolean;
-  /** Chances of a fault in a step. */
+  /** The probability of each kind of fault per step. */
   readonly crash?: number;
   readonly cut?: number;
   readonly transfer?: number;
   readonly compact?: number;
-  /** The chance that a leader is asked for a change of members in a step. */
+  /** The probability per step that the leader is asked to change the membership. */
   readonly change?: number;
   /** No node misses a tick, so leases must hold, and are checked. */
   readonly hasExactClocks?: boolean;
-  /** Nodes take several messages at once. */
+  /** The probability that a node receives another message before it processes its Ready batch. */
   readonly gathering?: number;
-  /** Nodes compact what others have yet to get. */
+  /** Whether nodes may compact entries that other nodes have not yet received. */
   readonly isCompactionFree?: boolean;
 }
 
 export interface Outcome {
   readonly net: TestNetwork;
-  /** Texts of proposals that were committed while the proposer led, so a client was told. */
+  /**
+   * The proposals that were committed while their proposer was leader, and so were acknowledged.
+   */
   readonly acknowledged: Set<string>;
   readonly readsServed: number;
-  /** All that happened, in short: the same seed gives the same line. */
+  /** A summary of the whole run. The same seed gives the same trace. */
   readonly trace: string;
 }
 
@@ -47,7 +50,7 @@ class Turmoil {
   readonly acknowledged: Set<string> = new Set();
   readonly #options: TurmoilOptions;
   readonly #pending: Map<string, Pending[]> = new Map();
-  /** Read ids of each node, and what was committed anywhere when they were asked. */
+  /** For each node and read id, the highest commit index in the cluster when the read started. */
   readonly #asked: Map<string, Map<number, number>> = new Map();
   readonly #trace: string[] = [];
   #readsServed = 0;
@@ -86,7 +89,7 @@ class Turmoil {
       }
       this.#work(node);
     }
-    // Some messages stay under way until a later step.
+    // Some messages stay in flight until a later step.
     for (let i = net.queue.length; i > 0; i -= 1) if (net.prng.next() < 0.8) net.deliver();
     for (const node of net.running) net.at(node.id, () => node.run());
     for (const node of net.running) this.#settle(node);
@@ -118,7 +121,7 @@ class Turmoil {
     }
   }
 
-  /** What clients learn: commits of what they proposed, and the indexes of their reads. */
+  /** Collects the results that clients would see: committed proposals and confirmed reads. */
   #settle(node: TestNode): void {
     const pending = this.#pending.get(node.id) ?? [];
     const open = pending.filter(({ text, index, term }) => {
@@ -143,7 +146,7 @@ class Turmoil {
     const { crash = 0, cut = 0, transfer = 0, compact = 0, hasSlowDisks = false } = this.#options;
     const node = net.prng.pick([...net.nodes.values()]);
     const peer = net.prng.pick([...net.nodes.keys()]);
-    // A node that is down does not stay so for long, or there is no majority most of the time.
+    // Crashed nodes restart soon, because otherwise there would rarely be a majority.
     if (net.prng.next() < (node.isRunning ? crash : 0.3)) {
       if (node.isRunning) {
         node.crash();
@@ -165,7 +168,7 @@ class Turmoil {
     }
     if (node.isRunning && net.prng.next() < compact) {
       const { lastApplied, replicatedByAll, stableIndex } = node.raft.status();
-      // Without a bound, whoever lags needs a snapshot.
+      // With unrestricted compaction, a lagging node needs a snapshot.
       const bound = this.#options.isCompactionFree ? stableIndex : replicatedByAll;
       net.at(node.id, () => node.compact(Math.min(lastApplied, bound)));
     }
@@ -187,8 +190,9 @@ export function endFaults(net: TestNetwork): void {
 }
 
 /**
- * Ends all faults and requires, without a single new write: one leader, equal logs, everything
- * acknowledged present and applied in one order, empty windows, no read waiting.
+ * Ends all faults, and checks that the cluster converges without a new write: there is one leader,
+ * the logs are equal, all acknowledged writes are applied in the same order, and no entries or
+ * reads are pending.
  */
 export function requireConvergence({ net, acknowledged }: Outcome, ticksMax: number): void {
   endFaults(net);

@@ -1,4 +1,7 @@
-/** A change of members as a pure function. */
+/**
+ * Tests `changeConfiguration()`, the pure function that computes the next configuration from a list
+ * of membership changes.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { type Configuration, changeConfiguration, leaveJoint } from '../../../src/raft/index.js';
@@ -9,18 +12,18 @@ const start: Configuration = { voters: ['n1', 'n2'], learners: ['n3'] };
 for (const [what, changes, reason, id] of [
   ['adding a voter again', [addLearner('n1')], 'already-member', 'n1'],
   ['adding a node twice', [addLearner('n4'), addLearner('n4')], 'already-member', 'n4'],
-  ['promoting a stranger', [promote('n9')], 'unknown-node', 'n9'],
-  ['demoting a stranger', [demote('n9')], 'unknown-node', 'n9'],
+  ['promoting a non-member', [promote('n9')], 'unknown-node', 'n9'],
+  ['demoting a non-member', [demote('n9')], 'unknown-node', 'n9'],
   ['removing a node twice', [remove('n2'), remove('n2')], 'unknown-node', 'n2'],
   ['promoting a voter', [promote('n1')], 'already-voter', 'n1'],
   ['demoting a learner', [demote('n3')], 'already-learner', 'n3'],
-  ['losing all voters', [remove('n1'), demote('n2')], 'no-voters'],
-  ['an empty list', [], 'no-change'],
-  ['steps that undo each other', [remove('n1'), ...addVoter('n1')], 'no-change'],
-  ['an unknown kind', [{ kind: 'add', id: 'n4' }], 'invalid-change'],
-  ['an empty id', [addLearner('')], 'invalid-change'],
-  ['a step that is null', [null], 'invalid-change'],
-  ['a step without a list', remove('n1'), 'invalid-change'],
+  ['leaving no voters', [remove('n1'), demote('n2')], 'no-voters'],
+  ['an empty list of changes', [], 'no-change'],
+  ['a list of changes that cancel out', [remove('n1'), ...addVoter('n1')], 'no-change'],
+  ['an unknown kind of change', [{ kind: 'add', id: 'n4' }], 'invalid-change'],
+  ['an empty node id', [addLearner('')], 'invalid-change'],
+  ['a change that is null', [null], 'invalid-change'],
+  ['a change that is not in an array', remove('n1'), 'invalid-change'],
 ] as const) {
   test(`${what} is rejected as ${reason}`, (t) => {
     t.deepEqual(changeConfiguration(start, changes as never), {
@@ -31,7 +34,7 @@ for (const [what, changes, reason, id] of [
   });
 }
 
-test('a change of learners alone needs no joint configuration', (t) => {
+test('a change that affects only learners needs no joint configuration', (t) => {
   t.deepEqual(changeConfiguration(start, [addLearner('n4'), remove('n3')]), {
     accepted: true,
     configuration: { voters: ['n1', 'n2'], learners: ['n4'] },
@@ -48,7 +51,7 @@ test('a demoted voter keeps its vote until the joint phase ends (dissertation 4.
   t.like(changeConfiguration(joint, [addLearner('n4')]), { reason: 'change-in-progress' });
 });
 
-test('1,000 lists of steps end alike one by one and as one joint change', (t) => {
+test('1,000 random lists of changes give the same result one at a time and as a single joint change', (t) => {
   const prng = new Prng(54);
   const sorted = ({ voters, learners }: Configuration): unknown => [
     voters.toSorted(),

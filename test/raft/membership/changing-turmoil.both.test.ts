@@ -1,6 +1,6 @@
 /**
- * Random histories in which members come and go. The invariants of `harness/` are checked
- * after every delivery.
+ * Tests membership changes in randomized runs with network faults, crashes and slow disks. The
+ * invariants in `harness/` are checked after every message delivery.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { seedsOf } from '../../support/seeds.js';
@@ -40,7 +40,7 @@ function historyOf(seed: number): TurmoilOptions {
   };
 }
 
-/** True when a voter leads, has committed its whole log, and no change is under way. */
+/** Whether the leader is a voter, has committed its whole log, and has no change in progress. */
 function isSettled({ leader }: TestNetwork): boolean {
   if (leader === undefined) return false;
   const { configuration, commitIndex, lastLogIndex } = leader.raft;
@@ -59,26 +59,29 @@ function restoreAll(net: TestNetwork): boolean {
   return missing.length === 0;
 }
 
-sized('members come and go under all faults, and the size can be restored @slow', (t) => {
-  const seen = { changes: 0, installs: 0, reads: 0, writes: 0 };
+sized(
+  'random membership changes under random faults violate no invariant, and all nodes can become voters again @slow',
+  (t) => {
+    const seen = { changes: 0, installs: 0, reads: 0, writes: 0 };
 
-  for (const seed of seedsOf('changing turmoil', { quick: 20, full: 150 })) {
-    try {
-      const outcome = runTurmoil(historyOf(seed));
-      const { net } = outcome;
-      endFaults(net);
-      net.until(() => isSettled(net), 300, 'the last change ends by itself');
-      seen.changes += net.leader?.applied.filter((entry) => entry.configuration).length ?? 0;
-      for (const node of net.nodes.values()) seen.installs += node.installs;
-      seen.reads += outcome.readsServed;
-      seen.writes += outcome.acknowledged.size;
-      net.until(() => restoreAll(net), 300, 'all nodes are voters');
-      requireConvergence(outcome, 300);
-    } catch (cause) {
-      throw new Error(`seed ${seed}: ${(cause as Error).message}`, { cause });
+    for (const seed of seedsOf('changing turmoil', { quick: 20, full: 150 })) {
+      try {
+        const outcome = runTurmoil(historyOf(seed));
+        const { net } = outcome;
+        endFaults(net);
+        net.until(() => isSettled(net), 300, 'the last change ends by itself');
+        seen.changes += net.leader?.applied.filter((entry) => entry.configuration).length ?? 0;
+        for (const node of net.nodes.values()) seen.installs += node.installs;
+        seen.reads += outcome.readsServed;
+        seen.writes += outcome.acknowledged.size;
+        net.until(() => restoreAll(net), 300, 'all nodes are voters');
+        requireConvergence(outcome, 300);
+      } catch (cause) {
+        throw new Error(`seed ${seed}: ${(cause as Error).message}`, { cause });
+      }
     }
-  }
 
-  t.log(seen);
-  for (const [what, count] of Object.entries(seen)) t.true(count > 10, `${count} ${what}`);
-});
+    t.log(seen);
+    for (const [what, count] of Object.entries(seen)) t.true(count > 10, `${count} ${what}`);
+  },
+);

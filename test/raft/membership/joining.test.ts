@@ -1,8 +1,11 @@
-/** A node joins as a learner, catches up, and gets its vote. */
+/**
+ * Tests how a new node joins a Raft cluster as a learner, catches up, and is promoted to a voter. A
+ * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';
 
-test('a node without a configuration waits, even when it is told to campaign', (t) => {
+test('a node without a configuration stays a follower, even when it is told to campaign', (t) => {
   const { net } = led({ joiners: ['n4'] });
   const n4 = net.node('n4');
 
@@ -15,7 +18,7 @@ test('a node without a configuration waits, even when it is told to campaign', (
   t.false(n4.raft.hasReady());
 });
 
-test('three nodes grow to five and shrink to three, and keep every write', (t) => {
+test('a cluster grows from three nodes to five and shrinks back to three without losing a write', (t) => {
   const { net, n1 } = led({ joiners: ['n4', 'n5'] });
   for (let i = 0; i < 100; i += 1) net.propose('n1', `before ${i}`);
 
@@ -36,7 +39,7 @@ test('three nodes grow to five and shrink to three, and keep every write', (t) =
   for (const id of ['n4', 'n5']) t.deepEqual(net.node(id).texts, n1.texts);
 });
 
-test('an empty learner takes no failure away, and is not caught up', (t) => {
+test('an unreachable learner does not reduce fault tolerance, and isCaughtUp() is false for it', (t) => {
   const { net, n1 } = led({ joiners: ['n4'] });
   net.isolate('n4');
   change(net, 'n1', addLearner('n4'));
@@ -58,7 +61,7 @@ test('an empty learner takes no failure away, and is not caught up', (t) => {
   t.false(n1.raft.isCaughtUp('n4'));
 });
 
-test('a learner is caught up a moment behind the commit, and not for longer', (t) => {
+test('a learner that lags behind the commit index counts as caught up only for a few ticks', (t) => {
   const { net, n1 } = led({ learners: ['n4'] });
   net.node('n4').isDiskSlow = true;
 
@@ -68,7 +71,7 @@ test('a learner is caught up a moment behind the commit, and not for longer', (t
   t.false(n1.raft.isCaughtUp('n4'));
 });
 
-test('a learner that does not know of its promotion votes, and does not campaign', (t) => {
+test('a learner that has not yet learned of its promotion votes, but does not campaign', (t) => {
   const { net, n1 } = led({ voters: ['n1', 'n2'], learners: ['n3'] });
   const n3 = net.node('n3');
   net.isolate('n3');
@@ -85,7 +88,7 @@ test('a learner that does not know of its promotion votes, and does not campaign
   t.is(n3.raft.votedFor, 'n2');
 });
 
-test('pitfall 10: a learner that is being promoted takes over only when it knows', (t) => {
+test('pitfall 10: a transfer to a learner that is being promoted waits until it has the promotion entry', (t) => {
   const { net, n1 } = led({ learners: ['n4'] });
   net.drop = (message) => message.to === 'n4' && carries(message, 2);
 
@@ -100,7 +103,7 @@ test('pitfall 10: a learner that is being promoted takes over only when it knows
   t.deepEqual(net.leader?.raft.configuration, { voters: ['n1', 'n2', 'n3', 'n4'], learners: [] });
 });
 
-test('a stale node elects and follows a leader that it does not know, and reads from it', (t) => {
+test('a node with an outdated configuration votes for, follows and reads from a leader that is not in it', (t) => {
   const { net, n1 } = led({ joiners: ['n4'] });
   const n3 = net.node('n3');
   net.drop = ({ to, kind }) => to === 'n3' && kind === 'append-entries';
@@ -118,7 +121,7 @@ test('a stale node elects and follows a leader that it does not know, and reads 
   t.is(n3.reads.get(readId), 4);
 });
 
-test('replicatedByAll begins anew with a new member, whatever a late message says', (t) => {
+test('adding a member resets replicatedByAll to 0, and a delayed heartbeat does not raise it again', (t) => {
   const { net, n1 } = led();
   const n2 = net.node('n2');
   net.tick(2);

@@ -1,4 +1,7 @@
-/** Nodes that are removed, the leader among them. */
+/**
+ * Tests removing and demoting members of a Raft cluster, including the leader itself. A quiescent
+ * leader is an idle one that has stopped sending heartbeats.
+ */
 import test from 'ava';
 import type { Message } from '../../../src/raft/index.js';
 import { addVoter, carries, change, demote, led, remove } from '../harness/members.js';
@@ -12,7 +15,7 @@ const isAcknowledgement = (message: Message, from: string, index: number): boole
   message.matchIndex >= index;
 
 for (const step of [remove('n1'), demote('n1')]) {
-  test(`after ${step.kind} of the leader another leads without a tick`, (t) => {
+  test(`after a '${step.kind}' change for the leader, another node takes over without waiting for a timeout`, (t) => {
     const { net, n1 } = led({ size: 5 });
 
     change(net, 'n1', step);
@@ -27,7 +30,7 @@ for (const step of [remove('n1'), demote('n1')]) {
   });
 }
 
-test('a leader that removes itself does not count itself, and commits what it took', (t) => {
+test('a leader that removes itself is not counted in the quorum, and commits its entries before it steps down', (t) => {
   const { net, n1 } = led();
   net.drop = (message) => isAcknowledgement(message, 'n3', 3);
   change(net, 'n1', remove('n1'));
@@ -55,7 +58,7 @@ test('a leader that removes itself does not count itself, and commits what it to
   t.is(net.leader?.id, 'n2');
 });
 
-test('a removed leader hands over to the successor that it has named, if that has everything', (t) => {
+test('a removed leader hands over to the successor that it named, once that node has every entry', (t) => {
   const { net, n1 } = led();
   net.drop = (message) => isAcknowledgement(message, 'n2', 3);
   change(net, 'n1', remove('n1'));
@@ -81,12 +84,12 @@ test('a removed leader never hands over to a learner, even if that has the longe
   t.like(n1.propose('late'), { reason: 'transferring', leaderId: 'n2' });
 });
 
-test('a removed peer stops holding replicatedByAll back, without a further write', (t) => {
+test('removing a lagging follower advances replicatedByAll without a further write', (t) => {
   const { net, n1 } = led();
   net.isolate('n3');
   net.drop = (message) => isAcknowledgement(message, 'n2', 3);
   change(net, 'n1', remove('n3'));
-  // A report of the disk would count again, too.
+  // A completed disk write would also recompute replicatedByAll, and hide a bug.
   n1.isDiskSlow = true;
 
   n1.step(appended({ term: 1, from: 'n2', matchIndex: 3 }));
@@ -94,7 +97,7 @@ test('a removed peer stops holding replicatedByAll back, without a further write
   t.is(n1.raft.replicatedByAll, 3);
 });
 
-test('a removed peer gets no last append if the entry before its next one is compacted', (t) => {
+test('a removed follower gets no final AppendEntries if the entry before its nextIndex was compacted', (t) => {
   const { net, n1 } = led({ inflightEntriesMax: 1 });
   net.drop = (message) => message.to === 'n3' || isAcknowledgement(message, 'n2', 5);
   for (const text of ['a', 'b']) net.propose('n1', text);
@@ -109,7 +112,7 @@ test('a removed peer gets no last append if the entry before its next one is com
   t.false(n1.sent().some(({ to }) => to === 'n3'));
 });
 
-test('a removed leader steps down after an election timeout if its last entry hangs', (t) => {
+test('a removed leader steps down after an election timeout if its last entry cannot be committed', (t) => {
   const { net, n1 } = led();
   net.drop = (message) => carries(message, 3) || carries(message, 4);
   change(net, 'n1', remove('n1'));
@@ -128,7 +131,7 @@ test('a removed leader steps down after an election timeout if its last entry ha
 });
 
 for (const step of [remove('n1'), demote('n1')]) {
-  test(`the only node with the entry of its own ${step.kind} campaigns (dissertation 4.2.2)`, (t) => {
+  test(`a node still campaigns if it alone has the entry for its own '${step.kind}' change (dissertation 4.2.2)`, (t) => {
     const { net, n1 } = led({ size: 2 });
     net.drop = (message) => carries(message, 3);
     change(net, 'n1', step);
@@ -143,7 +146,7 @@ for (const step of [remove('n1'), demote('n1')]) {
   });
 }
 
-test('a removed follower learns that its removal is committed, and falls silent', (t) => {
+test('a removed follower learns that its removal is committed, and then exchanges no more messages', (t) => {
   const { net, n1 } = led();
   const n3 = net.node('n3');
   change(net, 'n1', remove('n3'));
@@ -161,7 +164,7 @@ test('a removed follower learns that its removal is committed, and falls silent'
 
 for (const preVote of [true, false]) {
   for (const checkQuorum of [true, false]) {
-    test(`a removed node moves no term, with ${JSON.stringify({ preVote, checkQuorum })}`, (t) => {
+    test(`a removed node cannot raise the members' term, with ${JSON.stringify({ preVote, checkQuorum })}`, (t) => {
       const { net, n1 } = led({ size: 5, preVote, checkQuorum });
       const n5 = net.node('n5');
       net.isolate('n5');
@@ -195,7 +198,7 @@ for (const body of [
   { kind: 'install-snapshot-response', snapshotIndex: 1, snapshotTerm: 1, nextOffset: 0 },
   { kind: 'read-index', readId: 1 },
 ] as const) {
-  test(`${body.kind} of a removed or unknown node deposes no leader`, (t) => {
+  test(`a higher-term ${body.kind} from a removed or unknown node does not depose the leader`, (t) => {
     const { net, n1 } = led();
     change(net, 'n1', remove('n3'));
 
@@ -205,7 +208,7 @@ for (const body of [
   });
 }
 
-test('a removed node that still knows the leader gets no read', (t) => {
+test('a read on a removed node is aborted, even though it still knows the leader', (t) => {
   const { net } = led();
   const n3 = net.node('n3');
   change(net, 'n1', remove('n3'));
@@ -248,7 +251,7 @@ test('a membership change ends quiescence, but a campaign by a removed node does
   }
 });
 
-test('after a change that all have stored, the leader waits a while before it is quiescent', (t) => {
+test('after a membership change that every node has stored, the leader needs another tick before it is quiescent', (t) => {
   const { net, n1 } = led();
   idle(net, 30);
   t.is(n1.raft.dueTicks, Number.POSITIVE_INFINITY);

@@ -1,4 +1,7 @@
-/** When a leader accepts a change of members, and how it takes it through the joint phase. */
+/**
+ * Tests when a Raft leader accepts a membership change, and how it takes the change through joint
+ * consensus. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';
 import { TestNetwork } from '../harness/network.js';
@@ -7,7 +10,7 @@ import type { TestNode } from '../harness/node.js';
 const configurationsOf = ({ log }: TestNode): unknown[] =>
   log.flatMap((entry) => entry.configuration ?? []);
 
-test('pitfall 27: a leader changes no members before it has committed in its term', (t) => {
+test('pitfall 27: a leader rejects membership changes until it has committed an entry in its term', (t) => {
   const net = new TestNetwork();
   net.drop = ({ kind }) => kind === 'append-entries';
   const n1 = net.elect('n1');
@@ -18,7 +21,7 @@ test('pitfall 27: a leader changes no members before it has committed in its ter
   t.deepEqual(n1.change([remove('n3')]), { accepted: true, index: 2, term: 1 });
 });
 
-test('a second change waits until both entries of the first are committed', (t) => {
+test('a second membership change is rejected until both entries of the first are committed', (t) => {
   const { net, n1 } = led();
   const refusal = { accepted: false, reason: 'change-in-progress' };
   net.drop = (message) => carries(message, 3);
@@ -44,7 +47,7 @@ test('a membership change that expects an older configuration is rejected', (t) 
   t.true(n1.change([remove('n4')], { expectedIndex: index }).accepted);
 });
 
-test('a follower and a leader that hands over name the node to ask for a change', (t) => {
+test('a follower, or a leader during a transfer, rejects a membership change and names the node to ask', (t) => {
   const { net, n1 } = led();
 
   n1.transfer('n2');
@@ -68,7 +71,7 @@ for (const [size, changes, cut, voters] of [
   ],
   [1, [...addVoter('n4'), ...addVoter('n5')], ['n4', 'n5'], ['n1', 'n4', 'n5']],
 ] as const) {
-  test(`pitfall 28: from ${size} voters to ${voters}, nothing commits without ${cut}`, (t) => {
+  test(`pitfall 28: during a change from ${size} voters to ${voters}, nothing commits while ${cut} are isolated`, (t) => {
     const { net, n1 } = led({ size, joiners: ['n4', 'n5'] });
     net.isolate(...cut);
 
@@ -94,7 +97,7 @@ for (const [size, changes, cut, voters] of [
   });
 }
 
-test('pitfall 28: a new leader commits the joint entry, and then leaves it once', (t) => {
+test('pitfall 28: a new leader commits an inherited joint configuration, and then appends the final one once', (t) => {
   const { net, n1 } = led({ joiners: ['n4'] });
   const n2 = net.node('n2');
   net.drop = ({ to }) => to === 'n1';
@@ -117,7 +120,7 @@ test('pitfall 28: a new leader commits the joint entry, and then leaves it once'
   t.true(net.isConverged);
 });
 
-test('pitfall 28: a new leader that finds the last entry of a change adds no other', (t) => {
+test('pitfall 28: a new leader that inherits the final entry of a change appends no further configuration', (t) => {
   const { net, n1 } = led({ size: 4 });
   net.drop = (message) => message.kind === 'append-entries-response' && message.matchIndex > 2;
   change(net, 'n1', remove('n4'));
@@ -130,7 +133,7 @@ test('pitfall 28: a new leader that finds the last entry of a change adds no oth
   t.true(net.leader?.change([addLearner('n5')]).accepted);
 });
 
-test('a joint configuration from the options is left to the caller', (t) => {
+test('a leader does not automatically leave a joint configuration that was passed in its options', (t) => {
   const { net, n1 } = led({ voters: ['n1', 'n2'], outgoing: ['n1'] });
 
   net.tick(10);
@@ -139,7 +142,7 @@ test('a joint configuration from the options is left to the caller', (t) => {
   t.like(n1.change([remove('n2')]), { reason: 'change-in-progress' });
 });
 
-test('the joint phase is not left during a transfer, but when that has failed', (t) => {
+test('the joint phase does not end during a leadership transfer, but does once the transfer has failed', (t) => {
   const { net, n1 } = led({ learners: ['n4'] });
   net.isolate('n3');
 
@@ -151,7 +154,7 @@ test('the joint phase is not left during a transfer, but when that has failed', 
   t.like(n1.raft.status(), { commitIndex: 3, membership: { index: 3 } });
 });
 
-test('a batch names a configuration no later than anything that depends on it', (t) => {
+test('a Ready batch reports a new configuration no later than the messages and commits that depend on it', (t) => {
   const { net } = led({ size: 1, joiners: ['n2'] });
   const told: unknown[] = [];
   net.onReady = ({ id }, { membership, commitIndex, messages }) => {

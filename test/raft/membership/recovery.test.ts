@@ -1,4 +1,7 @@
-/** Configurations where they meet a truncation, a snapshot or a restart. */
+/**
+ * Tests that a Raft node has the right configuration after a log truncation, a snapshot or a
+ * restart. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { Raft, type RaftOptions } from '../../../src/raft/index.js';
 import { addLearner, addVoter, change, demote, led, promote, remove } from '../harness/members.js';
@@ -12,7 +15,7 @@ function reboot(node: TestNode): void {
   node.restart();
 }
 
-test('pitfall 28: a change that is overwritten is taken back, and can be made again', (t) => {
+test('pitfall 28: a membership change whose entry is overwritten is rolled back, and can be proposed again', (t) => {
   const { net } = led({ size: 5, joiners: ['n6'] });
   const told: number[] = [];
   net.onReady = ({ id }, { membership }) => {
@@ -32,7 +35,7 @@ test('pitfall 28: a change that is overwritten is taken back, and can be made ag
   for (const { raft } of net.running) t.is(raft.configuration.voters.length, 6);
 });
 
-test('pitfall 25: the members survive two compactions and a restart', (t) => {
+test('pitfall 25: the membership survives two log compactions and a restart', (t) => {
   const { net, n1 } = led({ joiners: ['n4', 'n5'] });
   change(net, 'n1', ...addVoter('n4'), addLearner('n5'), demote('n2'), remove('n3'));
   const configuration = { voters: ['n1', 'n4'], learners: ['n5', 'n2'] };
@@ -52,7 +55,7 @@ test('pitfall 25: the members survive two compactions and a restart', (t) => {
   }
 });
 
-test('a promotion is in force after a restart, before anything is applied (pitfall 28)', (t) => {
+test('a promotion is in effect after a restart, before any entry is applied (pitfall 28)', (t) => {
   const { net } = led({ learners: ['n4'] });
   const n4 = net.node('n4');
   change(net, 'n1', promote('n4'));
@@ -84,7 +87,7 @@ test('an installed snapshot permanently replaces an uncommitted configuration', 
   t.deepEqual(n1.raft.membership, leader.raft.membership);
 });
 
-test('a snapshot has the members of its index, and not the newest (pitfall 25)', (t) => {
+test('a snapshot contains the membership at its own index, not the newest one (pitfall 25)', (t) => {
   const { net, n1 } = led({ size: 5, joiners: ['n6'] });
   const n6 = net.node('n6');
   n1.compact(1);
@@ -118,7 +121,7 @@ test('a snapshot of the joint phase records the demoted voters, and a restart co
   }
 });
 
-test('a caller that installs late passes the membership of its snapshot', (t) => {
+test('installed() adopts the membership passed to it, even if a newer snapshot has started to arrive', (t) => {
   const raft = new Raft(options);
   const part = {
     kind: 'install-snapshot',
@@ -140,7 +143,7 @@ test('a caller that installs late passes the membership of its snapshot', (t) =>
   t.deepEqual(raft.ready().membership, membership);
 });
 
-test('a snapshot from before any change leaves a node the members of its options', (t) => {
+test('a node whose snapshot predates all membership changes uses the configuration in its options', (t) => {
   const membership = new Raft(options).configurationAt(0);
   const log = { snapshotIndex: 1, snapshotTerm: 1, entries: [], membership };
 
@@ -150,10 +153,18 @@ test('a snapshot from before any change leaves a node the members of its options
 });
 
 for (const [what, log, message] of [
-  ['a membership behind its snapshot', { membership: { ...first, index: 3 } }, /membership.index/],
-  ['a membership without members', { membership: { index: 1 } }, /must have a 'configuration'/],
   [
-    'an entry that demotes a stranger',
+    "a stored membership whose index is after the snapshot's",
+    { membership: { ...first, index: 3 } },
+    /membership.index/,
+  ],
+  [
+    'a stored membership without a configuration',
+    { membership: { index: 1 } },
+    /must have a 'configuration'/,
+  ],
+  [
+    'a log entry that demotes a non-member',
     {
       entries: [
         {
@@ -168,7 +179,7 @@ for (const [what, log, message] of [
     /n2 is listed in 'demoted'/,
   ],
 ] as const) {
-  test(`a node does not start from ${what}`, (t) => {
+  test(`the Raft constructor rejects ${what}`, (t) => {
     const stored = {
       hardState: { currentTerm: 1 },
       log: { snapshotIndex: 2, snapshotTerm: 1, entries: [], ...log },

@@ -1,4 +1,7 @@
-/** The moments of examples/raft-over-tcp that a kill hardly ever hits. */
+/**
+ * Tests the crash safety of examples/raft-over-tcp at specific moments that killing a process would
+ * rarely hit.
+ */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -21,7 +24,7 @@ function logWith(t: ExecutionContext, ...batches: Entry[][]) {
   return { path, log };
 }
 
-/** n1, and what its file held when it sent each kind of message. */
+/** Creates n1, and records the contents of its log file when it sends each kind of message. */
 function watchedReplica(t: ExecutionContext) {
   const { path, log } = logWith(t);
   const stored: Record<string, LogFile> = {};
@@ -39,7 +42,7 @@ function watchedReplica(t: ExecutionContext) {
 
 const append = { kind: 'append-entries', prevLogIndex: 0, prevLogTerm: 0, replicatedByAll: 0 };
 
-test('the example stores a vote and an entry before it responds', async (t) => {
+test('the example persists a vote and an entry before it responds', async (t) => {
   const { stored, deliver } = watchedReplica(t);
 
   await deliver({ kind: 'request-vote', lastLogIndex: 0, lastLogTerm: 0, isTransfer: false });
@@ -49,7 +52,7 @@ test('the example stores a vote and an entry before it responds', async (t) => {
   t.deepEqual(stored['append-entries-response'].entries, [entry(1, 1)]);
 });
 
-test('a deposed leader of the example confirms neither a write nor a read', async (t) => {
+test('in the example, a deposed leader rejects its pending write and its pending read', async (t) => {
   const { replica, deliver } = watchedReplica(t);
   for (let tick = 0; tick < 60; tick += 1) replica.tick();
   await deliver({ kind: 'pre-vote-response', granted: true });
@@ -90,7 +93,7 @@ test("the example's log rejects corruption that a crash cannot explain", (t) => 
   }
 });
 
-test('a snapshot of the example keeps later entries only if the log agrees (§7)', (t) => {
+test('saving a snapshot in the example keeps later entries only if the log matches the snapshot (§7)', (t) => {
   const kept = [1, 2].map((term) => {
     const { path, log } = logWith(t, [entry(1, 1), entry(2, 1)]);
     log.saveSnapshot({ index: 1, term, bytes: Buffer.from('[]') });

@@ -1,4 +1,7 @@
-/** examples/raft-over-tcp in real processes: kills, pauses, torn logs and bad input. */
+/**
+ * Tests examples/raft-over-tcp in real processes, with kills, pauses, torn log writes and invalid
+ * input.
+ */
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -12,7 +15,7 @@ import { until } from '../../support/until.js';
 
 const eventTypes = { ok: 'ok', rejected: 'fail', unknown: 'info' } as const;
 
-/** Three running nodes, and the history of all calls to them. */
+/** Starts three nodes, and records the history of all calls to them. */
 async function startCluster(t: ExecutionContext) {
   const directory = directoryOf(t);
   const printed: string[] = [];
@@ -23,7 +26,7 @@ async function startCluster(t: ExecutionContext) {
   const record = (event: object) =>
     events.push({ ...event, time: Math.round(performance.now() * 1e6) } as HistoryEvent);
 
-  /** Whether the call has succeeded. Throws if a node has ended by itself. */
+  /** Resolves to whether the call succeeded. Throws if a node has exited unexpectedly. */
   async function attempt(node: NodeProcess, request: Request): Promise<boolean> {
     for (const { id, child } of nodes) if (child.exitCode !== null) throw new Error(`${id} ended`);
     const operation = { ...request, process: events.length };
@@ -35,7 +38,7 @@ async function startCluster(t: ExecutionContext) {
   }
 
   let turn = 0;
-  /** Writes a value that no other write has, and resolves to the leader. */
+  /** Writes a unique value, and resolves to the leader. */
   const write = (key: string, at = nodes): Promise<NodeProcess> =>
     until(async () => {
       const node = at[turn % at.length];
@@ -47,61 +50,68 @@ async function startCluster(t: ExecutionContext) {
   return { directory, printed, nodes, attempt, write, read, verdict };
 }
 
-test.serial('Raft over TCP stays linearizable while its processes are killed', async (t) => {
-  const { directory, printed, nodes, attempt, write, read, verdict } = await startCluster(t);
-  const keys: string[] = [];
-  /** Four clients. A shared key shows a stale read, and a key of one write shows its loss. */
-  const work = (rounds: number, at = nodes) => {
-    const clients = Array.from({ length: 4 }, async () => {
-      for (let round = 0; round < rounds; round += 1) {
-        const shared = `shared-${Math.floor(keys.length / 20)}`;
-        keys.push(`own-${keys.length}`);
-        await write(keys.at(-1), at);
-        await write(shared, at);
-        await attempt(at[round % at.length], { op: 'get', key: shared });
-      }
-    });
-    return Promise.all(clients);
-  };
-  const restart = async (node: NodeProcess) => {
-    await node.kill();
-    appendFileSync(join(directory, `${node.id}.log`), '0123456789abcdef {"entries":[{"ind');
-    await node.start();
-  };
-  const duringWork = (fault: (leader: NodeProcess) => Promise<unknown>) =>
-    Promise.all([work(10), write(`leader-${keys.length}`).then(fault)]);
-  const without = (absent: NodeProcess) => nodes.filter((node) => node !== absent);
+test.serial(
+  'the TCP example stays linearizable while its processes are killed and paused',
+  async (t) => {
+    const { directory, printed, nodes, attempt, write, read, verdict } = await startCluster(t);
+    const keys: string[] = [];
+    /**
+     * Runs four clients. Shared keys reveal stale reads, and keys written once reveal lost writes.
+     */
+    const work = (rounds: number, at = nodes) => {
+      const clients = Array.from({ length: 4 }, async () => {
+        for (let round = 0; round < rounds; round += 1) {
+          const shared = `shared-${Math.floor(keys.length / 20)}`;
+          keys.push(`own-${keys.length}`);
+          await write(keys.at(-1), at);
+          await write(shared, at);
+          await attempt(at[round % at.length], { op: 'get', key: shared });
+        }
+      });
+      return Promise.all(clients);
+    };
+    const restart = async (node: NodeProcess) => {
+      await node.kill();
+      appendFileSync(join(directory, `${node.id}.log`), '0123456789abcdef {"entries":[{"ind');
+      await node.start();
+    };
+    const duringWork = (fault: (leader: NodeProcess) => Promise<unknown>) =>
+      Promise.all([work(10), write(`leader-${keys.length}`).then(fault)]);
+    const without = (absent: NodeProcess) => nodes.filter((node) => node !== absent);
 
-  for (let round = 0; round < 3; round += 1) {
-    await duringWork(restart);
-    await duringWork(() => Promise.all(nodes.map(restart)));
+    for (let round = 0; round < 3; round += 1) {
+      await duringWork(restart);
+      await duringWork(() => Promise.all(nodes.map(restart)));
 
-    // A node misses more entries than the others keep, and is asked as soon as it is back.
-    const lagging = nodes[round];
-    await lagging.kill();
-    await work(30, without(lagging));
-    const before = printed.length;
-    await lagging.start();
-    await read(keys.at(-1), lagging);
-    await until(() => printed.slice(before).join().includes(`${lagging.id} installed a snapshot`));
+      // A node misses more entries than the others keep, and gets a read as soon as it restarts.
+      const lagging = nodes[round];
+      await lagging.kill();
+      await work(30, without(lagging));
+      const before = printed.length;
+      await lagging.start();
+      await read(keys.at(-1), lagging);
+      await until(() =>
+        printed.slice(before).join().includes(`${lagging.id} installed a snapshot`),
+      );
 
-    // A leader wakes up to calls, and does not know that it has been replaced.
-    const deposed = await write(`paused-${round}`);
-    deposed.child.kill('SIGSTOP');
-    await write(`paused-${round}`, without(deposed));
-    const late = attempt(deposed, { op: 'get', key: `paused-${round}` });
-    deposed.child.kill('SIGCONT');
-    await late;
-  }
-  for (let at = 0; at < keys.length; at += 10) {
-    const some = keys.slice(at, at + 10);
-    await Promise.all(some.flatMap((key) => nodes.map((node) => read(key, node))));
-  }
+      // A paused leader resumes with a read waiting, unaware that it has been replaced.
+      const deposed = await write(`paused-${round}`);
+      deposed.child.kill('SIGSTOP');
+      await write(`paused-${round}`, without(deposed));
+      const late = attempt(deposed, { op: 'get', key: `paused-${round}` });
+      deposed.child.kill('SIGCONT');
+      await late;
+    }
+    for (let at = 0; at < keys.length; at += 10) {
+      const some = keys.slice(at, at + 10);
+      await Promise.all(some.flatMap((key) => nodes.map((node) => read(key, node))));
+    }
 
-  t.is(await verdict(), 'linearizable');
-});
+    t.is(await verdict(), 'linearizable');
+  },
+);
 
-test.serial('invalid input on the sockets of Raft over TCP does not crash any node', async (t) => {
+test.serial("invalid input on the TCP example's sockets does not crash any node", async (t) => {
   const { nodes, write, read, verdict } = await startCluster(t);
   await write('key');
   const inputsFor = (to: string) => {

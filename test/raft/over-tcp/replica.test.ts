@@ -1,4 +1,6 @@
-/** One replica of examples/raft-over-tcp. The tests play its peers and drive its clock. */
+/**
+ * Tests a single replica of examples/raft-over-tcp. The tests act as its peers and drive its clock.
+ */
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
@@ -64,7 +66,7 @@ function peek(reply: Promise<unknown>): Promise<unknown> {
   return Promise.race([reply, setImmediate('pending')]);
 }
 
-test('the TCP example names the leader in not-leader once it knows one', async (t) => {
+test('the TCP example rejects a write on a follower as not-leader, and names the leader once it knows one', async (t) => {
   const { replica, deliver } = start(t);
   const rejection = { outcome: 'rejected', reason: 'not-leader' };
   t.deepEqual(await peek(replica.set('key', 'ours')), rejection);
@@ -86,7 +88,7 @@ test('the TCP example compares terms to resolve writes after a leader change', a
 });
 
 for (const winner of ['earlier', 'later']) {
-  test(`the TCP example resolves two writes at one index if the ${winner} commits`, async (t) => {
+  test(`when two pending writes share an index and the ${winner} one commits, the TCP example rejects the other`, async (t) => {
     const { replica, deliver, elect, replies } = await startWithWrites(t);
     await deliver({ ...append, term: 2, entries: [entry(1, 2)] });
     await elect(3); // The no-op of this term takes index 2, so the next write reuses index 3.
@@ -136,7 +138,7 @@ test('the TCP example times out a confirmed read at a follower that is cut off',
 });
 
 for (const event of ['compaction', 'a restart']) {
-  test(`the TCP example has 50 entries for slow followers after ${event}`, async (t) => {
+  test(`after ${event}, the TCP example still has the 50 entries before its snapshot for slow followers`, async (t) => {
     let node = start(t);
     // The node takes a snapshot at index 100. Then another leader replaces entry 101.
     const entries = Array.from({ length: 101 }, (_, at) => entry(at + 1, 1));

@@ -1,5 +1,7 @@
 /**
- * Figure 2, the two boxes of RPCs and the box of state: one test a sentence.
+ * Tests the boxes "State", "AppendEntries RPC" and "RequestVote RPC" in Figure 2 of the Raft paper,
+ * with one test per statement. A number such as "AppendEntries 2" is the step in the receiver's
+ * implementation.
  */
 import test from 'ava';
 import { append, appended, only, requestVote } from '../harness/messages.js';
@@ -9,7 +11,7 @@ test('currentTerm is 0 on first boot (Figure 2, State)', (t) => {
   t.is(follower().raft.currentTerm, 0);
 });
 
-test('votedFor is nobody on first boot, and stored with the term (Figure 2, State)', (t) => {
+test('votedFor is unset on first boot, and is persisted together with the term (Figure 2, State)', (t) => {
   const node = follower();
 
   t.is(storedVote(node), undefined);
@@ -29,10 +31,10 @@ test('commitIndex and lastApplied are 0 on first boot (Figure 2, State)', (t) =>
   t.deepEqual({ commitIndex, lastApplied }, { commitIndex: 0, lastApplied: 0 });
 });
 
-test('nextIndex starts right after the leader log, matchIndex at 0 (Figure 2, State)', (t) => {
+test("nextIndex starts just after the leader's last entry, and matchIndex starts at 0 (Figure 2, State)", (t) => {
   const node = leader({ terms: [1, 1] });
 
-  // The noop, index 3, is on its way already; the probe does not move nextIndex.
+  // The no-op at index 3 has already been sent, but a probe does not advance nextIndex.
   const { matchIndex, nextIndex } = progressOf(node, 'n2');
   t.deepEqual({ matchIndex, nextIndex }, { matchIndex: 0, nextIndex: 3 });
 });
@@ -84,7 +86,7 @@ for (const { what, prev } of [
   });
 }
 
-test('AppendEntries 3: an entry that conflicts goes, and all that follow it (Figure 2, §5.3)', (t) => {
+test('AppendEntries 3: delete a conflicting entry and all that follow it (Figure 2, §5.3)', (t) => {
   const node = follower({ terms: [1, 1, 1, 1] });
 
   node.step(append({ term: 2, prev: [1, 1], terms: [2] }));
@@ -110,7 +112,7 @@ for (const { leaderCommit, expected } of [
   { leaderCommit: 2, expected: 2 },
   { leaderCommit: 9, expected: 2 },
 ]) {
-  const title = `leaderCommit ${leaderCommit}, last new entry 2: commitIndex is ${expected}`;
+  const title = `commitIndex is min(leaderCommit ${leaderCommit}, last new index 2) = ${expected}`;
   test(`AppendEntries 5: ${title} (Figure 2)`, (t) => {
     const node = follower({ terms: [1, 1, 1] });
 
@@ -143,7 +145,7 @@ for (const { votedFor, from, granted } of [
   { votedFor: 'n2', from: 'n2', granted: true },
   { votedFor: 'n3', from: 'n2', granted: false },
 ]) {
-  const title = `voted for ${votedFor ?? 'nobody'}, ${from} asks: ${granted ? 'yes' : 'no'}`;
+  const title = `after voting for ${votedFor ?? 'nobody'}, ${granted ? 'accept' : 'reject'} ${from}`;
   test(`RequestVote 2: ${title} (Figure 2, §5.2)`, (t) => {
     const hardState = { currentTerm: 1, ...(votedFor === undefined ? {} : { votedFor }) };
     const node = follower({ hardState });
@@ -154,7 +156,7 @@ for (const { votedFor, from, granted } of [
   });
 }
 
-test('RequestVote 2: a log that is not up to date gets no vote (Figure 2, §5.4)', (t) => {
+test('RequestVote 2: reject a candidate whose log is not up to date (Figure 2, §5.4)', (t) => {
   const node = follower({ terms: [1, 2] });
 
   node.step(requestVote({ term: 3, lastLogIndex: 1, lastLogTerm: 1 }));
@@ -163,7 +165,7 @@ test('RequestVote 2: a log that is not up to date gets no vote (Figure 2, §5.4)
   t.is(storedVote(node), undefined);
 });
 
-test('RequestVote carries term, candidate and the end of the log (Figure 2)', (t) => {
+test("RequestVote carries the term, the candidate's id, and its last log index and term (Figure 2)", (t) => {
   const node = follower({ terms: [1, 2] });
 
   node.campaign();
@@ -175,7 +177,7 @@ test('RequestVote carries term, candidate and the end of the log (Figure 2)', (t
   ]);
 });
 
-test('AppendEntries carries leader, previous entry, entries and leaderCommit (Figure 2)', (t) => {
+test("AppendEntries carries the leader's id, prevLogIndex, prevLogTerm, entries and leaderCommit (Figure 2)", (t) => {
   const node = leader({ terms: [1] });
   node.step(appended({ term: 2, matchIndex: 2 }));
   node.sent();
@@ -192,7 +194,7 @@ test('AppendEntries carries leader, previous entry, entries and leaderCommit (Fi
   t.is(message?.leaderCommit, 2);
 });
 
-test('a candidate that learns of no winner keeps its term and its vote (Figure 2)', (t) => {
+test('a new candidate has incremented its term and persisted its vote for itself (Figure 2)', (t) => {
   const node = candidate();
 
   t.is(node.raft.currentTerm, 1);

@@ -1,6 +1,4 @@
-/**
- * Figure 2, the box of rules for servers: one test a sentence.
- */
+/** Tests the box "Rules for Servers" in Figure 2 of the Raft paper, with one test per rule. */
 import test from 'ava';
 import type { Message } from '../../../src/raft/index.js';
 import {
@@ -15,7 +13,7 @@ import {
 } from '../harness/messages.js';
 import { candidate, follower, leader, storedVote } from '../harness/roles.js';
 
-test('all servers: what is committed is applied, in order (Figure 2, §5.3)', (t) => {
+test('all servers: committed entries are applied in order (Figure 2, §5.3)', (t) => {
   const node = follower();
 
   node.step(append({ term: 1, terms: [1, 1, 1], leaderCommit: 2 }));
@@ -39,7 +37,7 @@ const newer: Message[] = [
 
 for (const message of newer) {
   for (const [role, make] of Object.entries({ follower, candidate, leader })) {
-    test(`all servers: ${message.kind} of a higher term makes a ${role} follow (Figure 2, §5.1)`, (t) => {
+    test(`all servers: a ${role} becomes a follower on receiving ${message.kind} with a higher term (Figure 2, §5.1)`, (t) => {
       const node = make();
 
       node.step(message);
@@ -62,7 +60,7 @@ test('followers: respond to RPCs from candidates and leaders (Figure 2, §5.2)',
   );
 });
 
-test('followers: an election timeout without a leader makes a candidate (Figure 2, §5.2)', (t) => {
+test('followers: convert to candidate when the election timeout elapses (Figure 2, §5.2)', (t) => {
   const node = follower();
 
   node.tick(9);
@@ -73,12 +71,12 @@ test('followers: an election timeout without a leader makes a candidate (Figure 
 });
 
 for (const { what, message, keepsQuiet } of [
-  { what: 'AppendEntries of the leader', message: append({ term: 1 }), keepsQuiet: true },
-  { what: 'a heartbeat of the leader', message: heartbeat({ term: 1 }), keepsQuiet: true },
+  { what: 'AppendEntries from the leader', message: append({ term: 1 }), keepsQuiet: true },
+  { what: 'a heartbeat from the leader', message: heartbeat({ term: 1 }), keepsQuiet: true },
   { what: 'granting a vote', message: requestVote({ term: 1 }), keepsQuiet: true },
-  { what: 'AppendEntries of an old term', message: append({ term: 0 }), keepsQuiet: false },
+  { what: 'AppendEntries from an old term', message: append({ term: 0 }), keepsQuiet: false },
   {
-    what: 'refusing a vote',
+    what: 'rejecting a vote request',
     message: requestVote({ term: 1, from: 'n3' }),
     keepsQuiet: false,
   },
@@ -95,7 +93,7 @@ for (const { what, message, keepsQuiet } of [
   });
 }
 
-test('candidates: start an election by a new term, the own vote and requests (Figure 2, §5.2)', (t) => {
+test('candidates: increment the term, vote for self and send RequestVote to all others (Figure 2, §5.2)', (t) => {
   const node = follower({ hardState: { currentTerm: 4, votedFor: 'n3' } });
 
   node.tick(10);
@@ -110,7 +108,7 @@ test('candidates: start an election by a new term, the own vote and requests (Fi
   );
 });
 
-test('candidates: an election resets the election timer (Figure 2, §5.2)', (t) => {
+test('candidates: starting an election resets the election timer (Figure 2, §5.2)', (t) => {
   const drawn = [10, 13];
   const node = follower({ drawElectionTicks: () => drawn.shift() ?? 99 });
 
@@ -122,7 +120,7 @@ test('candidates: an election resets the election timer (Figure 2, §5.2)', (t) 
   t.is(node.raft.currentTerm, 2);
 });
 
-test('candidates: votes of a majority make a leader (Figure 2, §5.2)', (t) => {
+test('candidates: become leader on receiving votes from a majority (Figure 2, §5.2)', (t) => {
   const node = candidate();
 
   node.step(vote({ term: 1 }));
@@ -131,7 +129,7 @@ test('candidates: votes of a majority make a leader (Figure 2, §5.2)', (t) => {
   t.is(node.raft.leaderId, 'n1');
 });
 
-test('candidates: AppendEntries of the new leader make a follower (Figure 2, §5.2)', (t) => {
+test('candidates: convert to follower on receiving AppendEntries from a new leader (Figure 2, §5.2)', (t) => {
   const node = candidate();
 
   node.step(append({ term: 1, from: 'n3' }));
@@ -150,7 +148,7 @@ test('candidates: an election timeout starts a new election (Figure 2, §5.2)', 
   t.is(only(node.sent(), 'request-vote').length, 2);
 });
 
-test('leaders: upon election AppendEntries go to each server (Figure 2, §5.2)', (t) => {
+test('leaders: send AppendEntries to each server upon election (Figure 2, §5.2)', (t) => {
   const node = candidate();
 
   node.step(vote({ term: 1 }));
@@ -187,7 +185,7 @@ test('leaders: a command is appended to the local log, stored, and sent (Figure 
   );
 });
 
-test('leaders: success moves nextIndex and matchIndex of that follower (Figure 2, §5.3)', (t) => {
+test("leaders: a successful response advances that follower's nextIndex and matchIndex (Figure 2, §5.3)", (t) => {
   const node = leader({ terms: [1, 1] });
 
   node.step(appended({ term: 2, matchIndex: 3 }));
@@ -197,7 +195,7 @@ test('leaders: success moves nextIndex and matchIndex of that follower (Figure 2
   t.is(n3?.matchIndex, 0);
 });
 
-test('leaders: after an inconsistency nextIndex goes back and it retries (Figure 2, §5.3)', (t) => {
+test('leaders: after a log inconsistency, decrement nextIndex and retry (Figure 2, §5.3)', (t) => {
   const node = leader({ terms: [1, 1] });
 
   node.step(appended({ term: 2, success: false, prevLogIndex: 2 }));
@@ -206,7 +204,7 @@ test('leaders: after an inconsistency nextIndex goes back and it retries (Figure
   t.deepEqual([retry?.prevLogIndex, retry?.entries.length], [1, 2]);
 });
 
-test('leaders: commit what a majority has, if it is of this term (Figure 2, §5.3, §5.4)', (t) => {
+test('leaders: commit an entry of the current term once a majority has it (Figure 2, §5.3, §5.4)', (t) => {
   const node = leader({ terms: [1, 1], voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
 
   node.step(appended({ term: 2, matchIndex: 3, from: 'n2' }));
@@ -218,7 +216,7 @@ test('leaders: commit what a majority has, if it is of this term (Figure 2, §5.
   t.is(node.raft.commitIndex, 3);
 });
 
-test('leaders: only the leader takes commands, others name it (§5.1, §8)', (t) => {
+test('only the leader accepts commands; a follower rejects them and names the leader (§5.1, §8)', (t) => {
   const node = follower();
 
   t.deepEqual(node.propose('x'), { accepted: false, reason: 'not-leader' });
@@ -227,6 +225,6 @@ test('leaders: only the leader takes commands, others name it (§5.1, §8)', (t)
   t.deepEqual(node.propose('x'), { accepted: false, reason: 'not-leader', leaderId: 'n2' });
 });
 
-test('a vote is kept by a leader as well as by a candidate (Figure 2)', (t) => {
+test('a candidate that becomes leader keeps its persisted vote for itself (Figure 2)', (t) => {
   t.is(storedVote(leader()), 'n1');
 });

@@ -1,4 +1,7 @@
-/** Sections 5.1, 5.2, 5.4.1 and 5.6 of the Raft paper: one test a sentence that binds a server. */
+/**
+ * Tests the rules for terms, elections and crashes in sections 5.1, 5.2, 5.4.1, 5.5 and 5.6 of the
+ * Raft paper, with one test per rule.
+ */
 import test from 'ava';
 import { append, only, requestVote, vote } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';
@@ -38,7 +41,7 @@ test('§5.1: current terms are exchanged whenever servers communicate', (t) => {
   );
 });
 
-test('§5.1: the smaller term gives way to the larger', (t) => {
+test('§5.1: a server that sees a larger term updates its own term to that value', (t) => {
   const node = follower({ hardState: { currentTerm: 5 } });
 
   node.step(append({ term: 8 }));
@@ -63,7 +66,7 @@ test('§5.1: a request with a stale term number is rejected', (t) => {
   t.is(node.raft.role, 'leader');
 });
 
-test('§5.2: servers start up as followers, whatever they were', (t) => {
+test('§5.2: servers start up as followers, regardless of their persisted state', (t) => {
   t.is(follower().raft.role, 'follower');
   t.is(follower({ hardState: { currentTerm: 3, votedFor: 'n1' } }).raft.role, 'follower');
 });
@@ -79,7 +82,7 @@ test('§5.2: a server remains follower as long as it receives valid RPCs', (t) =
   t.is(node.raft.role, 'follower');
 });
 
-test('§5.2: a candidate votes for itself and asks all others in parallel', (t) => {
+test('§5.2: a candidate votes for itself and requests votes from all other servers in parallel', (t) => {
   const node = follower({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
 
   node.campaign();
@@ -91,7 +94,7 @@ test('§5.2: a candidate votes for itself and asks all others in parallel', (t) 
   );
 });
 
-test('§5.2: a candidate stays one until it wins, another wins, or time passes', (t) => {
+test('§5.2: a candidate that gets no response remains a candidate in the same term until its timeout', (t) => {
   const node = candidate({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
 
   node.tick(9);
@@ -114,7 +117,7 @@ test('§5.2: each server votes for at most one candidate in a term, first come f
   );
 });
 
-test('§5.2: a winner sends heartbeats to establish its authority', (t) => {
+test('§5.2: the winner of an election sends heartbeats, so every server learns who the leader is', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
 
   net.elect('n2');
@@ -133,7 +136,7 @@ test('§5.2: a candidate recognises a leader with a term at least as large as it
   t.is(larger.raft.role, 'follower');
 });
 
-test('§5.2: a candidate rejects the RPC of a leader with a smaller term and goes on', (t) => {
+test('§5.2: a candidate rejects AppendEntries with a smaller term and remains a candidate', (t) => {
   const node = candidate({ hardState: { currentTerm: 3 } });
 
   node.step(append({ term: 3 }));
@@ -163,18 +166,18 @@ test('§5.2: election timeouts are randomized for each election, within the conf
 });
 
 for (const { mine, theirs, granted, why } of [
-  { mine: [1, 1], theirs: [2, 1], granted: true, why: 'equal logs' },
-  { mine: [1, 1], theirs: [3, 1], granted: true, why: 'same term, longer' },
-  { mine: [1, 1], theirs: [1, 1], granted: false, why: 'same term, shorter' },
-  { mine: [1, 1], theirs: [2, 2], granted: true, why: 'later term, same length' },
-  { mine: [1, 1], theirs: [1, 2], granted: true, why: 'later term, shorter' },
-  { mine: [1, 1], theirs: [3, 2], granted: true, why: 'later term, longer' },
-  { mine: [1, 2], theirs: [2, 1], granted: false, why: 'earlier term, same length' },
-  { mine: [1, 2], theirs: [9, 1], granted: false, why: 'earlier term, longer' },
-  { mine: [1, 2], theirs: [1, 1], granted: false, why: 'earlier term, shorter' },
-  { mine: [], theirs: [0, 0], granted: true, why: 'both empty' },
+  { mine: [1, 1], theirs: [2, 1], granted: true, why: 'is identical' },
+  { mine: [1, 1], theirs: [3, 1], granted: true, why: 'has the same last term and is longer' },
+  { mine: [1, 1], theirs: [1, 1], granted: false, why: 'has the same last term and is shorter' },
+  { mine: [1, 1], theirs: [2, 2], granted: true, why: 'ends in a later term and is as long' },
+  { mine: [1, 1], theirs: [1, 2], granted: true, why: 'ends in a later term and is shorter' },
+  { mine: [1, 1], theirs: [3, 2], granted: true, why: 'ends in a later term and is longer' },
+  { mine: [1, 2], theirs: [2, 1], granted: false, why: 'ends in an earlier term and is as long' },
+  { mine: [1, 2], theirs: [9, 1], granted: false, why: 'ends in an earlier term and is longer' },
+  { mine: [1, 2], theirs: [1, 1], granted: false, why: 'ends in an earlier term and is shorter' },
+  { mine: [], theirs: [0, 0], granted: true, why: "is empty, like the voter's" },
 ]) {
-  const title = `${why}: ${granted ? 'granted' : 'refused'}`;
+  const title = `the vote is ${granted ? 'granted' : 'denied'} if the candidate's log ${why}`;
   test(`§5.4.1: ${title} (etcd TestVoter)`, (t) => {
     const node = follower({ terms: mine });
     const [lastLogIndex = 0, lastLogTerm = 0] = theirs;
@@ -185,7 +188,7 @@ for (const { mine, theirs, granted, why } of [
   });
 }
 
-test('§5.4.1: a candidate wins only with the log of a majority behind it', (t) => {
+test('§5.4.1: a candidate whose log is behind that of the majority cannot win', (t) => {
   const each = (id: string) => ({ terms: id === 'n3' ? [1] : [1, 1] });
   const net = new TestNetwork({ ...basic, size: 3, each });
 
@@ -195,7 +198,7 @@ test('§5.4.1: a candidate wins only with the log of a majority behind it', (t) 
   t.not(net.node('n3').raft.role, 'leader');
 });
 
-test('§5.5: RPCs are idempotent: an append that arrives twice changes nothing', (t) => {
+test('§5.5: RPCs are idempotent, so a duplicate AppendEntries changes nothing', (t) => {
   const node = follower();
   const message = append({ term: 1, terms: [1, 1], leaderCommit: 1 });
 
@@ -216,7 +219,7 @@ test('§5.5: a vote that is requested twice gets the same response twice', (t) =
   t.deepEqual(first, second);
 });
 
-test('§5.5: the leader retries until a crashed follower is back and has everything', (t) => {
+test('§5.5: the leader keeps retrying, so a follower that crashed and restarted receives every entry', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
   net.elect('n1');
   net.node('n3').crash();
@@ -228,7 +231,7 @@ test('§5.5: the leader retries until a crashed follower is back and has everyth
   t.deepEqual(net.node('n3').texts, ['a', 'b', 'c']);
 });
 
-test('§5.6: safety does not depend on timing: a late vote of a won election is harmless', (t) => {
+test('§5.6: safety does not depend on timing, so a late vote for an election already won has no effect', (t) => {
   const node = leader();
 
   node.step(vote({ term: 1, from: 'n3' }), vote({ term: 1, from: 'n2' }));

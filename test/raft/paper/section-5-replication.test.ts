@@ -1,5 +1,6 @@
 /**
- * Sections 5.3, 5.4.2, 6, 7 and 8 of the Raft paper: one test a sentence that binds a server.
+ * Tests the rules for log replication, membership, compaction and reads in sections 5.3, 5.4.2, 6,
+ * 7 and 8 of the Raft paper, with one test per rule.
  */
 import test from 'ava';
 import { append, appended, only, requestVote } from '../harness/messages.js';
@@ -8,7 +9,7 @@ import { follower, leader, progressOf } from '../harness/roles.js';
 
 const basic = { preVote: false, checkQuorum: false };
 
-test('§5.3: a command goes to each server in parallel, and is applied once replicated', (t) => {
+test('§5.3: a proposed command is replicated to every server and applied there', (t) => {
   const net = new TestNetwork({ ...basic, size: 5 });
   net.elect('n1');
 
@@ -36,7 +37,7 @@ test('§5.3: an entry is committed once the leader has replicated it on a majori
   t.deepEqual(node.texts, ['x']);
 });
 
-test('§5.3: a commit takes all preceding entries with it, those of earlier leaders included', (t) => {
+test('§5.3: committing an entry also commits all preceding entries, including those of earlier leaders', (t) => {
   const node = leader({ terms: [1, 2, 2] });
 
   node.step(appended({ term: 3, matchIndex: 4 }));
@@ -74,7 +75,7 @@ for (const { letter, terms } of [
   { letter: 'e', terms: [1, 1, 1, 4, 4, 4, 4] },
   { letter: 'f', terms: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3] },
 ]) {
-  test(`§5.3, figure 7 (${letter}): the leader forces its log upon the follower`, (t) => {
+  test(`§5.3, figure 7 (${letter}): the leader makes the follower's log match its own`, (t) => {
     const each = (id: string) => ({
       terms: id === 'n2' ? terms : [1, 1, 1, 4, 4, 5, 5, 6, 6, 6],
       hardState: { currentTerm: 7 },
@@ -88,7 +89,7 @@ for (const { letter, terms } of [
   });
 }
 
-test('§5.3: a rejection names the conflicting term, one round passes over the whole term', (t) => {
+test('§5.3: a rejection names the conflicting term, so the leader skips that whole term in one round trip', (t) => {
   const node = follower({ terms: [1, 2, 2, 2, 2] });
 
   node.step(append({ term: 9, prev: [5, 8], terms: [9] }));
@@ -102,7 +103,7 @@ test('§5.3: a rejection names the conflicting term, one round passes over the w
   t.is(only(other.sent(), 'append-entries')[0]?.prevLogIndex, 4);
 });
 
-test('§5.3: one slow follower does not hold up a commit', (t) => {
+test('§5.3: one unreachable follower does not delay a commit', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -123,7 +124,7 @@ test('§5.4.2: an entry of an older term is never committed by counting replicas
   t.is(node.raft.commitIndex, 4);
 });
 
-test('§6: in a joint configuration elections need majorities of both', (t) => {
+test('§6: in a joint configuration, an election needs majorities of both the old and the new voters', (t) => {
   const joint = { voters: ['n1', 'n2', 'n3'], outgoing: ['n1', 'n4', 'n5'] };
   const node = follower(joint);
   node.campaign();
@@ -136,7 +137,7 @@ test('§6: in a joint configuration elections need majorities of both', (t) => {
   t.is(node.raft.role, 'leader');
 });
 
-test('§6: in a joint configuration a commit needs majorities of both', (t) => {
+test('§6: in a joint configuration, a commit needs majorities of both the old and the new voters', (t) => {
   const node = leader({ voters: ['n1', 'n2', 'n3'], outgoing: ['n1', 'n4', 'n5'] });
 
   for (const from of ['n2', 'n3']) node.step(appended({ term: 1, matchIndex: 1, from }));
@@ -146,7 +147,7 @@ test('§6: in a joint configuration a commit needs majorities of both', (t) => {
   t.is(node.raft.commitIndex, 1);
 });
 
-test('§6: servers disregard RequestVote within the minimum election timeout of a leader', (t) => {
+test('§6: a server rejects RequestVote within the minimum election timeout after contact with a leader', (t) => {
   const node = follower({ checkQuorum: true });
   node.step(append({ term: 1 }));
   node.sent();
@@ -161,7 +162,7 @@ test('§6: servers disregard RequestVote within the minimum election timeout of 
   t.is(node.raft.currentTerm, 5);
 });
 
-test('§6: learners receive entries and do not count for majorities', (t) => {
+test("§6: a learner's progress is tracked, but does not count toward a majority", (t) => {
   const node = leader({ voters: ['n1', 'n2', 'n3'], learners: ['n4', 'n5'] });
 
   for (const from of ['n4', 'n5']) node.step(appended({ term: 1, matchIndex: 1, from }));
@@ -170,7 +171,7 @@ test('§6: learners receive entries and do not count for majorities', (t) => {
   t.is(node.raft.commitIndex, 0);
 });
 
-test('§6: a server accepts entries of a leader outside its configuration', (t) => {
+test('§6: a server accepts entries from a leader that is not in its configuration', (t) => {
   const node = follower();
 
   node.step(append({ term: 1, from: 'n9', terms: [1] }));
@@ -192,7 +193,7 @@ test('§7: the consistency check works at the first index after compaction', (t)
   );
 });
 
-test('§8: a leader opens its term with a no-op and so learns what is committed', (t) => {
+test('§8: a new leader commits a no-op entry, which tells it which entries are committed', (t) => {
   const net = new TestNetwork({ ...basic, size: 3, each: () => ({ terms: [1, 1] }) });
 
   net.elect('n1');

@@ -1,4 +1,9 @@
-/** Commits: pitfalls 11, 14, 15, 16, 18 of docs/internals/mutation-tests.md. */
+/**
+ * Tests how leaders and followers advance the commit index, and how followers acknowledge entries.
+ * An entry is "verified" once it is known to match the current leader's log. Names in parentheses
+ * are similar tests in other projects. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { append, appended, heartbeat, only, readIndexAnswer } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';
@@ -11,7 +16,7 @@ const votersOf = (size: number): string[] => Array.from({ length: size }, (_, i)
 for (const size of [1, 3, 5]) {
   for (let acceptors = 1; acceptors <= size; acceptors += 1) {
     const isCommitted = acceptors * 2 > size;
-    const title = `${acceptors} of ${size} have it: ${isCommitted ? 'committed' : 'not committed'}`;
+    const title = `an entry on ${acceptors} of ${size} nodes is ${isCommitted ? '' : 'not '}committed`;
     test(`${title} (etcd TestLeaderAcknowledgeCommit)`, (t) => {
       const node = leader({ voters: votersOf(size) });
       node.propose('x');
@@ -30,8 +35,8 @@ for (const { matchIndex, expected } of [
   { matchIndex: 2, expected: 0 },
   { matchIndex: 3, expected: 3 },
 ]) {
-  const title = `entries of terms 1 2 3, ${matchIndex} acknowledged, ${expected} committed`;
-  test(`${title} (etcd TestLeaderOnlyCommitsLogFromCurrentTerm)`, (t) => {
+  const title = `acknowledging index ${matchIndex} sets the commit index to ${expected}`;
+  test(`if only entry 3 is from the current term, ${title} (etcd TestLeaderOnlyCommitsLogFromCurrentTerm)`, (t) => {
     const node = leader({ terms: [1, 2], term: 3 });
 
     node.step(appended({ term: 3, matchIndex, from: 'n2' }));
@@ -45,8 +50,8 @@ for (const isDropped of [true, false]) {
   const source = isDropped
     ? 'TestCannotCommitWithoutNewTermEntry'
     : 'TestCommitWithoutNewTermEntry';
-  const title = isDropped ? 'without an entry of its term' : 'by its empty entry';
-  test(`${title} a new leader ${isDropped ? 'never commits' : 'commits'} old ones (etcd ${source})`, (t) => {
+  const title = isDropped ? 'if its no-op is lost' : 'once its no-op is replicated';
+  test(`${title}, a new leader ${isDropped ? 'never commits' : 'commits'} entries of earlier terms (etcd ${source})`, (t) => {
     const net = new TestNetwork({ ...basic, size: 5 });
     net.elect('n1');
     net.tick();
@@ -64,7 +69,7 @@ for (const isDropped of [true, false]) {
   });
 }
 
-test('paged apply hands out each entry once, in order, and loses no tail (etcd TestCommitPagination)', (t) => {
+test('applying a few entries at a time applies every entry once, in order (etcd TestCommitPagination)', (t) => {
   const node = leader({ voters: ['n1'] });
   node.applyMax = 3;
   for (let i = 0; i < 20; i += 1) node.propose(`c${i}`);
@@ -77,7 +82,7 @@ test('paged apply hands out each entry once, in order, and loses no tail (etcd T
   t.is(node.raft.status().lastApplied, 21);
 });
 
-test('right after a restart with commit 10 of 11 nothing is skipped (etcd …AfterRestart)', (t) => {
+test('a restarted follower that applies in small steps skips no entry as the commit index advances (etcd …AfterRestart)', (t) => {
   const terms = Array.from({ length: 11 }, () => 1);
   const node = new TestNode({ terms, voters: ['n1', 'n2', 'n3'], applied: 0 });
   node.applyMax = 4;
@@ -93,7 +98,7 @@ test('right after a restart with commit 10 of 11 nothing is skipped (etcd …Aft
   );
 });
 
-test('pitfall 11: figure 8 with lossy links commits no entry that is replaced later @slow', (t) => {
+test('pitfall 11: with lossy links and crashing leaders, no committed entry is ever replaced (Figure 8) @slow', (t) => {
   let proposalsCommitted = 0;
   for (let seed = 0; seed < 20; seed += 1) {
     const net = new TestNetwork({ ...basic, size: 5, seed });
@@ -112,11 +117,11 @@ test('pitfall 11: figure 8 with lossy links commits no entry that is replaced la
     proposalsCommitted += entries.filter(({ text }) => text.includes(`${seed}/`)).length;
   }
 
-  // The invariants have checked each of these commits.
+  // The invariant checker has verified each of these commits.
   t.true(proposalsCommitted > 50, `${proposalsCommitted} proposals were committed`);
 });
 
-test('pitfall 14: a follower commits the last verified entry, not its own last one', (t) => {
+test('pitfall 14: a follower commits only up to its last verified entry, not to the end of its log', (t) => {
   const node = follower({ terms: [1, 1, 1, 1], hardState: { currentTerm: 2 } });
 
   node.step(append({ term: 2, prev: [2, 1], leaderCommit: 4 }));
@@ -136,7 +141,7 @@ test('pitfall 15: a stale acknowledgement never lowers matchIndex or nextIndex',
   t.deepEqual([matchIndex, nextIndex], [4, 5]);
 });
 
-test('pitfall 15: an acknowledgement of an earlier term moves nothing', (t) => {
+test('pitfall 15: an acknowledgement from an earlier term changes neither matchIndex nor the commit index', (t) => {
   const node = leader({ terms: [1, 1], term: 3 });
 
   node.step(appended({ term: 2, matchIndex: 3 }), appended({ term: 1, matchIndex: 2 }));
@@ -145,7 +150,7 @@ test('pitfall 15: an acknowledgement of an earlier term moves nothing', (t) => {
   t.is(node.raft.commitIndex, 0);
 });
 
-test('pitfall 15: the response acknowledges the end of the message, not the end of the log', (t) => {
+test('pitfall 15: a follower acknowledges the last entry of the message, not the last entry of its log', (t) => {
   const node = follower({ terms: [1, 1, 1, 1, 1], hardState: { currentTerm: 2 } });
 
   node.step(append({ term: 2, prev: [1, 1], terms: [1] }));
@@ -153,7 +158,7 @@ test('pitfall 15: the response acknowledges the end of the message, not the end 
   t.is(only(node.sent(), 'append-entries-response')[0]?.matchIndex, 2);
 });
 
-test('pitfall 15: an acknowledgement beyond the leader log breaks an invariant', (t) => {
+test("pitfall 15: an acknowledgement beyond the end of the leader's log throws an InvariantError", (t) => {
   const node = leader();
 
   const error = t.throws(() => node.step(appended({ term: 1, matchIndex: 5 })));
@@ -161,7 +166,7 @@ test('pitfall 15: an acknowledgement beyond the leader log breaks an invariant',
   t.is(error?.name, 'InvariantError');
 });
 
-test('pitfall 18: disks that complete at any pace lose no progress', (t) => {
+test('pitfall 18: every entry is committed, however slowly and unevenly the disk writes complete', (t) => {
   const net = new TestNetwork({ size: 3, seed: 18 });
   net.elect('n1');
   for (const node of net.nodes.values()) node.isDiskSlow = true;
@@ -180,7 +185,7 @@ test('pitfall 18: disks that complete at any pace lose no progress', (t) => {
   for (const { raft } of net.nodes.values()) t.is(raft.commitIndex, 31);
 });
 
-test('acknowledgements of one drain melt into the newest, other messages stay apart', (t) => {
+test('consecutive acknowledgements in one batch are merged into the newest, but not across a rejection', (t) => {
   const node = follower();
   node.raft.step(append({ term: 1, terms: [1] }));
   node.raft.step(append({ term: 1, prev: [1, 1], terms: [1] }));
@@ -197,7 +202,7 @@ test('acknowledgements of one drain melt into the newest, other messages stay ap
   );
 });
 
-test('an acknowledgement never melts into a lesser one, nor into one of another term', (t) => {
+test('an acknowledgement is not merged with a later one that has a lower index or a different term', (t) => {
   const node = follower();
   node.raft.step(append({ term: 1, terms: [1, 1, 1] }));
   node.raft.step(append({ term: 1, terms: [1] }));
@@ -241,7 +246,7 @@ test('a ReadIndex response advances the commit index, but only over verified ent
   t.is(node.raft.commitIndex, 2);
 });
 
-test('replicatedByAll is the least that any member has stored, learners included', (t) => {
+test('replicatedByAll is the lowest index that any member has stored, including learners', (t) => {
   const node = leader({ voters: ['n1', 'n2'], learners: ['n3'] });
   node.propose('x');
 
@@ -254,7 +259,7 @@ test('replicatedByAll is the least that any member has stored, learners included
   t.is(only(node.sent(), 'append-entries').at(-1)?.replicatedByAll, 1);
 });
 
-test('a node that restarts within a term takes the commit index from a mere heartbeat', (t) => {
+test('a follower that restarts within a term recovers the commit index without a new write', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.propose('n1', 'a');

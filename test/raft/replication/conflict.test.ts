@@ -1,4 +1,9 @@
-/** Log conflicts: pitfalls 12, 13, 24 of docs/internals/mutation-tests.md. */
+/**
+ * Tests how a follower's conflicting log entries are detected and replaced by the leader's. An
+ * entry is "verified" once it is known to match the current leader's log. Names in parentheses are
+ * similar tests in other projects. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import type { MessageOf } from '../../../src/raft/index.js';
 import { append, appended, heartbeat, heartbeatAnswer, only } from '../harness/messages.js';
@@ -8,14 +13,14 @@ import { follower, leader, progressOf } from '../harness/roles.js';
 
 const basic = { preVote: false, checkQuorum: false };
 
-/** The answer to the one append that was sent. */
+/** Returns the node's response to a single AppendEntries. */
 function answerOf(node: TestNode): MessageOf<'append-entries-response'> {
   const [answer] = only(node.sent(), 'append-entries-response');
   if (answer === undefined) throw new Error('no answer');
   return answer;
 }
 
-test('the leader of figure 7 makes all logs equal (etcd TestLeaderSyncFollowerLog)', (t) => {
+test('the leader in Figure 7 of the Raft paper makes all logs equal to its own (etcd TestLeaderSyncFollowerLog)', (t) => {
   const logs: Record<string, number[]> = {
     n1: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6],
     n2: [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -38,7 +43,7 @@ test('the leader of figure 7 makes all logs equal (etcd TestLeaderSyncFollowerLo
   }
 });
 
-test('an entry of an older term wins (etcd TestLeaderElectionOverwriteNewerLogs)', (t) => {
+test('a new leader overwrites an uncommitted entry that has a later term than its own (etcd TestLeaderElectionOverwriteNewerLogs)', (t) => {
   const states: Record<string, [number[], number]> = {
     n1: [[1], 1],
     n2: [[1], 1],
@@ -63,18 +68,18 @@ test('an entry of an older term wins (etcd TestLeaderElectionOverwriteNewerLogs)
 });
 
 for (const { what, prev, terms, expected } of [
-  { what: 'empty, at the end', prev: [2, 2], terms: [], expected: [1, 2] },
-  { what: 'empty, in the middle', prev: [1, 1], terms: [], expected: [1, 2] },
-  { what: 'empty, at the start', prev: [0, 0], terms: [], expected: [1, 2] },
-  { what: 'new at the end', prev: [2, 2], terms: [3], expected: [1, 2, 3] },
-  { what: 'identical', prev: [0, 0], terms: [1, 2], expected: [1, 2] },
-  { what: 'a known prefix', prev: [0, 0], terms: [1], expected: [1, 2] },
-  { what: 'partly known', prev: [0, 0], terms: [1, 2, 3], expected: [1, 2, 3] },
-  { what: 'conflict at the last', prev: [1, 1], terms: [3], expected: [1, 3] },
-  { what: 'conflict at the first', prev: [0, 0], terms: [3, 3], expected: [3, 3] },
-  { what: 'conflict, shorter', prev: [0, 0], terms: [3], expected: [3] },
+  { what: 'with no entries, at the end of the log,', prev: [2, 2], terms: [], expected: [1, 2] },
+  { what: 'with no entries, in mid-log,', prev: [1, 1], terms: [], expected: [1, 2] },
+  { what: 'with no entries, at index 0,', prev: [0, 0], terms: [], expected: [1, 2] },
+  { what: 'with a new entry', prev: [2, 2], terms: [3], expected: [1, 2, 3] },
+  { what: 'that repeats the whole log', prev: [0, 0], terms: [1, 2], expected: [1, 2] },
+  { what: 'that repeats a prefix', prev: [0, 0], terms: [1], expected: [1, 2] },
+  { what: 'with old and new entries', prev: [0, 0], terms: [1, 2, 3], expected: [1, 2, 3] },
+  { what: 'that conflicts at the end', prev: [1, 1], terms: [3], expected: [1, 3] },
+  { what: 'that conflicts at index 1', prev: [0, 0], terms: [3, 3], expected: [3, 3] },
+  { what: 'with a shorter, conflicting log', prev: [0, 0], terms: [3], expected: [3] },
 ] as const) {
-  test(`${what}: only from the first real conflict on is deleted (etcd TestFollowerAppendEntries)`, (t) => {
+  test(`AppendEntries ${what} deletes entries only from the first conflict onward (etcd TestFollowerAppendEntries)`, (t) => {
     const node = follower({ terms: [1, 2], hardState: { currentTerm: 3 } });
 
     node.step(append({ term: 3, prev, terms }));
@@ -84,7 +89,7 @@ for (const { what, prev, terms, expected } of [
   });
 }
 
-test('a heartbeat leaves the tail alone (willemt …_heartbeat_does_not_overwrite_logs)', (t) => {
+test('a heartbeat or an empty AppendEntries does not truncate the log (willemt …_heartbeat_does_not_overwrite_logs)', (t) => {
   const node = follower({ terms: [1, 2] });
 
   node.step(heartbeat({ term: 3 }), append({ term: 3, prev: [1, 1] }));
@@ -92,7 +97,7 @@ test('a heartbeat leaves the tail alone (willemt …_heartbeat_does_not_overwrit
   t.deepEqual(node.terms, [1, 2]);
 });
 
-test('pitfall 13: a conflict at or below commit breaks an invariant (willemt …_commited_entries)', (t) => {
+test('pitfall 13: a conflict with a committed entry throws an InvariantError (willemt …_commited_entries)', (t) => {
   const node = follower({ terms: [1, 1, 1] });
   node.step(append({ term: 1, prev: [3, 1], leaderCommit: 2 }));
 
@@ -104,7 +109,7 @@ test('pitfall 13: a conflict at or below commit breaks an invariant (willemt …
 
 for (let prevLogIndex = 0; prevLogIndex <= 6; prevLogIndex += 1) {
   for (const prevLogTerm of [0, 1, 2, 3]) {
-    test(`pitfall 13: a corrupt prev of ${prevLogIndex}/${prevLogTerm} removes nothing committed`, (t) => {
+    test(`pitfall 13: AppendEntries with prevLogIndex ${prevLogIndex} and prevLogTerm ${prevLogTerm} removes no committed entry`, (t) => {
       const node = follower({ terms: [1, 1, 2, 2], hardState: { currentTerm: 3 } });
       node.step(append({ term: 3, prev: [4, 2], leaderCommit: 3 }));
 
@@ -119,7 +124,7 @@ for (let prevLogIndex = 0; prevLogIndex <= 6; prevLogIndex += 1) {
   }
 }
 
-test('pitfall 12: an append overtaken by its successor erases nothing (openraft 9540c904)', (t) => {
+test('pitfall 12: an older AppendEntries that arrives after a newer one deletes nothing (openraft 9540c904)', (t) => {
   const node = follower();
 
   node.step(append({ term: 1, terms: [1, 1, 1] }));
@@ -131,49 +136,49 @@ test('pitfall 12: an append overtaken by its successor erases nothing (openraft 
   t.deepEqual(node.terms, [1, 1, 1]);
 });
 
-/** Rows of etcd's table: two logs, and where the probes land until the logs meet. */
+/** Cases from etcd's test: two logs, and the indexes that are probed until the logs match. */
 for (const { what, mine, theirs, probes } of [
   {
-    what: 'long conflicting run at the follower',
+    what: 'the follower has many conflicting entries of one term',
     mine: [1, 2, 2, 4, 4, 4, 4],
     theirs: [1, 2, 2, 3, 3, 3, 3, 3],
     probes: [7, 3],
   },
   {
-    what: 'long conflicting run at the leader',
+    what: "the leader's conflicting entries span several terms",
     mine: [1, 2, 2, 3, 4, 4, 4, 5],
     theirs: [1, 2, 2, 3, 3, 3, 3, 3, 3, 3],
     probes: [8, 4],
   },
   {
-    what: 'the leader ends in a long run of its own',
+    what: "the leader's log ends in many entries of a newer term",
     mine: [1, 1, 1, 5, 5, 5, 5, 5],
     theirs: [1, 1, 1, 1],
     probes: [8, 3],
   },
   {
-    what: 'the follower has a longer tail of an old term',
+    what: 'the follower has a longer suffix from an old term',
     mine: [1, 3, 4],
     theirs: [1, 2, 2, 2, 2, 2],
     probes: [3, 1],
   },
   { what: 'the follower lags', mine: [1, 1, 1, 1], theirs: [1, 1], probes: [4, 2] },
-  { what: 'the follower has nothing', mine: [1, 2, 3], theirs: [], probes: [3, 0] },
+  { what: "the follower's log is empty", mine: [1, 2, 3], theirs: [], probes: [3, 0] },
   {
-    what: 'nothing in common',
+    what: 'the logs have nothing in common',
     mine: [2, 2, 2, 2, 2],
     theirs: [1, 1, 1, 1, 1, 1],
     probes: [5, 0],
   },
   {
-    what: 'runs that alternate',
+    what: 'the terms of the two logs interleave',
     mine: [1, 1, 3, 3, 5, 5],
     theirs: [1, 1, 2, 2, 4, 4],
     probes: [6, 4, 2],
   },
-  { what: 'the same log', mine: [1, 2, 3], theirs: [1, 2, 3], probes: [3] },
+  { what: 'the logs are equal', mine: [1, 2, 3], theirs: [1, 2, 3], probes: [3] },
 ]) {
-  test(`${what}: ${probes.length} probe(s) (etcd TestFastLogRejection)`, (t) => {
+  test(`the leader finds the matching index in ${probes.length} probe(s) when ${what} (etcd TestFastLogRejection)`, (t) => {
     const node = leader({ terms: mine, term: 9, voters: ['n1', 'n2'] });
     const other = follower({ id: 'n2', terms: theirs, hardState: { currentTerm: 8 } });
     const tried: number[] = [];
@@ -199,7 +204,7 @@ for (const { what, mine, theirs, probes } of [
   });
 }
 
-test('a follower that compacted past prev is believed, not crashed (etcd TestFastLogRejection)', (t) => {
+test('a follower accepts AppendEntries whose prevLogIndex it has already compacted (etcd TestFastLogRejection)', (t) => {
   const node = follower({ base: { index: 5, term: 3 }, terms: [3], hardState: { currentTerm: 4 } });
 
   node.step(append({ term: 4, prev: [3, 2], terms: [2, 3, 3, 4] }));
@@ -208,7 +213,7 @@ test('a follower that compacted past prev is believed, not crashed (etcd TestFas
   t.is(answerOf(node).matchIndex, 7);
 });
 
-test('reordered appends: a stale rejection never lowers nextIndex (etcd …ReorderedMessage)', (t) => {
+test('when messages are reordered, a stale rejection does not lower nextIndex (etcd …ReorderedMessage)', (t) => {
   const node = leader({ voters: ['n1', 'n2'] });
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');
@@ -255,10 +260,10 @@ test('a rejection of entries that have since been verified is ignored (openraft 
 });
 
 for (const [what, message] of [
-  ['an empty append', append({ term: 3, prev: [1, 1], leaderCommit: 9 })],
+  ['an empty AppendEntries', append({ term: 3, prev: [1, 1], leaderCommit: 9 })],
   ['a heartbeat', heartbeat({ term: 3, leaderCommit: 9 })],
 ] as const) {
-  test(`${what} with a high commit never reaches into an unverified tail (etcd TestHandleMsgApp)`, (t) => {
+  test(`${what} with a high leaderCommit does not commit unverified entries (etcd TestHandleMsgApp)`, (t) => {
     const node = follower({ terms: [1, 2, 2, 2] });
     node.step(append({ term: 3, prev: [1, 1] }));
 
@@ -269,7 +274,7 @@ for (const [what, message] of [
   });
 }
 
-test('the tail of the term before is unverified for the leader of the next (ra follower_aer)', (t) => {
+test("a new leader's heartbeat does not commit unverified entries from the previous leader (ra follower_aer)", (t) => {
   const node = follower();
   node.step(append({ term: 1, from: 'n3', terms: [1, 1, 1] }));
 
@@ -285,7 +290,7 @@ for (const { prev, terms, expected, success } of [
   { prev: [6, 3], terms: [3, 4], expected: [3, 3, 4], success: true },
   { prev: [2, 1], terms: [1, 2], expected: [3, 3], success: true },
 ] as const) {
-  test(`pitfall 24: prev ${prev.join('/')} around a base of 5/2: ${success}`, (t) => {
+  test(`pitfall 24: with a snapshot at index/term 5/2, AppendEntries after ${prev.join('/')} gets success: ${success}`, (t) => {
     const node = follower({
       base: { index: 5, term: 2 },
       terms: [3, 3],

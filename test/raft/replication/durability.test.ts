@@ -1,10 +1,15 @@
-/** What counts only once the disk has it: pitfalls 17 and 19 of docs/internals/mutation-tests.md. */
+/**
+ * Tests that votes and log entries count only once they are persisted, using slow disks and
+ * crashes. `stableIndex` is the last persisted index, and `durable()` reports a completed write to
+ * the Raft core. Names in parentheses are similar tests in other projects. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { append, appended, only, requestVote, vote } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';
 import { candidate, follower, leader, storedVote } from '../harness/roles.js';
 
-test('the own write of a leader deposed since changes nothing (etcd …SelfAckAfterTermChange)', (t) => {
+test('a disk write that completes after the leader was deposed commits nothing (etcd …SelfAckAfterTermChange)', (t) => {
   const node = leader({ voters: ['n1', 'n2', 'n3'] });
   node.isDiskSlow = true;
   node.propose('x');
@@ -16,7 +21,7 @@ test('the own write of a leader deposed since changes nothing (etcd …SelfAckAf
   t.is(node.raft.status().stableIndex, 1);
 });
 
-test('one node crashes between append and fsync: no write was acknowledged (etcd Issue14370)', (t) => {
+test('a single node does not apply a write before fsync, so a crash loses no acknowledged write (etcd Issue14370)', (t) => {
   const node = leader({ voters: ['n1'] });
   node.isDiskSlow = true;
 
@@ -28,7 +33,7 @@ test('one node crashes between append and fsync: no write was acknowledged (etcd
   t.is(node.raft.lastLogIndex, 1);
 });
 
-test('one node commits as soon as its disk has it', (t) => {
+test('a single node commits an entry as soon as it is persisted', (t) => {
   const node = leader({ voters: ['n1'] });
   node.isDiskSlow = true;
   node.propose('x');
@@ -38,7 +43,7 @@ test('one node commits as soon as its disk has it', (t) => {
   t.deepEqual(node.texts, ['x']);
 });
 
-test('a late own vote does not count after a lost election (etcd …SelfVoteAfterLostElection)', (t) => {
+test("a candidate's own vote does not count if it is persisted after the election was lost (etcd …SelfVoteAfterLostElection)", (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.campaign();
@@ -51,7 +56,7 @@ test('a late own vote does not count after a lost election (etcd …SelfVoteAfte
   t.is(node.raft.leaderId, 'n2');
 });
 
-test('pitfall 17: a candidate asks for votes only once its own is stored', (t) => {
+test('pitfall 17: a candidate requests votes only after its own vote is persisted', (t) => {
   const node = follower();
   node.isDiskSlow = true;
 
@@ -62,7 +67,7 @@ test('pitfall 17: a candidate asks for votes only once its own is stored', (t) =
   t.is(only(node.sent(), 'request-vote').length, 2);
 });
 
-test('pitfall 17: two votes of five and an unstored own one make no leader', (t) => {
+test('pitfall 17: a candidate with two other votes out of five wins only once its own vote is persisted', (t) => {
   const node = follower({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
   node.isDiskSlow = true;
   node.campaign();
@@ -74,7 +79,7 @@ test('pitfall 17: two votes of five and an unstored own one make no leader', (t)
   t.is(node.raft.role, 'leader');
 });
 
-test('pitfall 17: a vote stored for an earlier campaign does not count for this one', (t) => {
+test('pitfall 17: a vote persisted for an earlier campaign does not count for the current one', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.campaign();
@@ -89,7 +94,7 @@ test('pitfall 17: a vote stored for an earlier campaign does not count for this 
   t.is(node.raft.role, 'leader');
 });
 
-test('pitfall 17: a leader of two commits with both disks only, whichever comes last', (t) => {
+test('pitfall 17: in a two-node cluster, an entry commits only once the leader has also persisted it', (t) => {
   const node = leader({ voters: ['n1', 'n2'] });
   node.isDiskSlow = true;
   node.propose('x');
@@ -101,7 +106,7 @@ test('pitfall 17: a leader of two commits with both disks only, whichever comes 
   t.is(node.raft.commitIndex, 2);
 });
 
-test('pitfall 17: others may commit before the own disk has it', (t) => {
+test('pitfall 17: a majority of followers can commit an entry before the leader has persisted it', (t) => {
   const node = leader({ voters: ['n1', 'n2', 'n3'] });
   node.isDiskSlow = true;
   node.propose('x');
@@ -112,12 +117,12 @@ test('pitfall 17: others may commit before the own disk has it', (t) => {
   t.is(node.raft.status().stableIndex, 1);
 });
 
-test('pitfall 17: an index written three times while the disk is slow (etcd …append_aba_race)', (t) => {
+test('pitfall 17: an index that is written three times on a slow disk is stable only after the last write (etcd …append_aba_race)', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.step(append({ term: 1, from: 'n2', terms: [1] }));
   node.step(append({ term: 2, from: 'n3', terms: [2] }));
-  // The leader of term 3 has the entry of term 1: it comes back at the same index.
+  // The leader of term 3 has the entry from term 1, so that entry returns at the same index.
   node.step(append({ term: 3, from: 'n2', terms: [1] }));
   t.deepEqual(node.terms, [1]);
   const acknowledged = () =>
@@ -135,7 +140,7 @@ test('pitfall 17: an index written three times while the disk is slow (etcd …a
   t.deepEqual(acknowledged(), [[3, 1]]);
 });
 
-test('the completion of an entry replaced since confirms nothing, a change of leader included', (t) => {
+test('durable() for an entry that a new leader has since replaced does not advance stableIndex', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.step(append({ term: 1, from: 'n2', terms: [1, 1] }));
@@ -151,7 +156,7 @@ test('the completion of an entry replaced since confirms nothing, a change of le
   t.is(node.raft.role, 'candidate', 'the own vote is in a later batch');
 });
 
-test('a report without a batch speaks of all that was handed out', (t) => {
+test('durable() without a batch number covers every Ready batch returned so far', (t) => {
   const node = follower({ voters: ['n1'] });
   node.raft.tick();
   for (let i = 0; i < 9; i += 1) node.raft.tick();
@@ -166,7 +171,7 @@ test('a report without a batch speaks of all that was handed out', (t) => {
   t.is(node.raft.commitIndex, 1);
 });
 
-test('a late report about an entry replaced since confirms nothing of the log', (t) => {
+test('a late durable() without a batch number does not advance stableIndex if its entry was replaced', (t) => {
   const { raft } = follower();
   raft.step(append({ term: 1, from: 'n2', terms: [1, 1] }));
   raft.ready();
@@ -180,7 +185,7 @@ test('a late report about an entry replaced since confirms nothing of the log', 
   t.is(raft.status().stableIndex, 2);
 });
 
-test('a report never confirms entries that were not handed out', (t) => {
+test('durable() does not cover entries that ready() has not yet returned', (t) => {
   const node = leader({ voters: ['n1'] });
   node.raft.propose(new Uint8Array(1));
 
@@ -211,7 +216,7 @@ for (const point of ['before saving', 'between saving and replying', 'after the 
   });
 }
 
-test('pitfall 19: a node that applied what its disk had not yet restarts (ra …with_unwritten)', (t) => {
+test('pitfall 19: a node that crashes after applying an entry it had not persisted catches up again (ra …with_unwritten)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.node('n1').isDiskSlow = true;
@@ -227,7 +232,7 @@ test('pitfall 19: a node that applied what its disk had not yet restarts (ra …
   t.deepEqual(net.node('n1').texts, ['x']);
 });
 
-test('an entry that was acknowledged survives the crash of everybody', (t) => {
+test('an acknowledged entry survives a crash of all nodes', (t) => {
   const net = new TestNetwork({ size: 3, seed: 9 });
   net.elect('n1');
   net.propose('n1', 'x');
@@ -239,7 +244,7 @@ test('an entry that was acknowledged survives the crash of everybody', (t) => {
   for (const node of net.nodes.values()) t.deepEqual(node.texts, ['x']);
 });
 
-test('a candidate that restarts asks again in a new term, its old vote is spent', (t) => {
+test('a restarted candidate grants no other vote in its old term, and campaigns again in a new term', (t) => {
   const node = candidate();
 
   node.crash();

@@ -1,4 +1,9 @@
-/** Flow control: pitfalls 20 and 21 of docs/internals/mutation-tests.md. */
+/**
+ * Tests flow control in log replication. The in-flight window limits how many unacknowledged
+ * entries and bytes a leader sends to a follower. A leader probes a follower with one message at a
+ * time until their logs match, and then streams entries. Names in parentheses are similar tests in
+ * other projects. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import { appended, heartbeatAnswer, only } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';
@@ -8,7 +13,7 @@ import { follower, leader, progressOf } from '../harness/roles.js';
 const two = { voters: ['n1', 'n2'] };
 const text = (bytes: number): string => 'x'.repeat(bytes);
 
-/** A leader whose only follower has its noop and is being streamed to. */
+/** Returns a leader that is streaming to its only follower, which has acknowledged the no-op. */
 function streaming(options: Parameters<typeof leader>[0] = {}): TestNode {
   const node = leader({ ...two, ...options });
   node.step(appended({ term: node.raft.currentTerm, matchIndex: node.raft.lastLogIndex }));
@@ -19,7 +24,7 @@ function streaming(options: Parameters<typeof leader>[0] = {}): TestNode {
 const sentIndexes = (node: TestNode): number[][] =>
   only(node.sent(), 'append-entries').map(({ entries }) => entries.map(({ index }) => index));
 
-test('nothing is sent beyond the window of entries (etcd raft_flow_control_test.go)', (t) => {
+test('the leader sends at most inflightEntriesMax unacknowledged entries (etcd raft_flow_control_test.go)', (t) => {
   const node = streaming({ inflightEntriesMax: 3 });
 
   for (let i = 0; i < 6; i += 1) node.propose('x');
@@ -28,7 +33,7 @@ test('nothing is sent beyond the window of entries (etcd raft_flow_control_test.
   t.is(progressOf(node, 'n2').inflightEntries, 3);
 });
 
-test('an acknowledgement frees exactly what it covers (etcd TestMsgAppFlowControlMoveForward)', (t) => {
+test('an acknowledgement frees exactly the entries that it covers from the window (etcd TestMsgAppFlowControlMoveForward)', (t) => {
   const node = streaming({ inflightEntriesMax: 3 });
   for (let i = 0; i < 9; i += 1) node.propose('x');
   node.sent();
@@ -42,7 +47,7 @@ test('an acknowledgement frees exactly what it covers (etcd TestMsgAppFlowContro
   t.deepEqual(sentIndexes(node), [[6, 7]]);
 });
 
-test('nothing is sent beyond the window of bytes, 1 kB and 5 kB mixed', (t) => {
+test('the leader sends at most inflightBytesMax unacknowledged bytes, with entries of mixed sizes', (t) => {
   const node = streaming({ inflightBytesMax: 8000 });
 
   for (const bytes of [1000, 5000, 1000, 5000, 1000]) node.propose(text(bytes));
@@ -54,7 +59,7 @@ test('nothing is sent beyond the window of bytes, 1 kB and 5 kB mixed', (t) => {
   t.is(progressOf(node, 'n2').inflightBytes, 7000);
 });
 
-test('an entry larger than the window travels alone', (t) => {
+test('an entry that is larger than the window is sent alone', (t) => {
   const node = streaming({ inflightBytesMax: 100, appendBytesMax: 100 });
 
   node.propose(text(1000));
@@ -65,7 +70,7 @@ test('an entry larger than the window travels alone', (t) => {
   t.deepEqual(sentIndexes(node), [[3]]);
 });
 
-test('with a full window, each heartbeat brings one empty append, and its responses none', (t) => {
+test('with a full window, the leader sends one empty AppendEntries per heartbeat, however many responses arrive', (t) => {
   const node = streaming({ inflightEntriesMax: 2 });
   for (let i = 0; i < 4; i += 1) node.propose('x');
   node.sent();
@@ -81,7 +86,7 @@ test('with a full window, each heartbeat brings one empty append, and its respon
   );
 });
 
-test('counters are zero once all is acknowledged, whatever was lost', (t) => {
+test('the in-flight counters return to zero once everything is acknowledged, even after a rejection', (t) => {
   const node = streaming({ inflightEntriesMax: 4 });
   for (let i = 0; i < 10; i += 1) node.propose('xyz');
 
@@ -97,8 +102,8 @@ test('counters are zero once all is acknowledged, whatever was lost', (t) => {
 });
 
 for (const isCompacted of [false, true]) {
-  const what = isCompacted ? ', the log compacted meanwhile' : '';
-  test(`a starved follower catches up without a further write${what} (etcd replicate_pause)`, (t) => {
+  const what = isCompacted ? ', even after log compaction' : '';
+  test(`a follower whose full window was lost catches up without a further write${what} (etcd replicate_pause)`, (t) => {
     const net = new TestNetwork({ size: 3, inflightEntriesMax: 3 });
     net.elect('n1');
     net.propose('n1', 'first');
@@ -116,7 +121,7 @@ for (const isCompacted of [false, true]) {
   });
 }
 
-test('many proposals travel in one message, cut at appendBytesMax', (t) => {
+test('several proposals are sent in one message, up to appendBytesMax', (t) => {
   const node = streaming({ appendBytesMax: 250 });
   for (let i = 0; i < 5; i += 1) node.raft.propose(encode(text(100)));
 
@@ -125,7 +130,7 @@ test('many proposals travel in one message, cut at appendBytesMax', (t) => {
   t.deepEqual(sentIndexes(node), [[2, 3], [4, 5], [6]]);
 });
 
-test('a probe is one message, however much there is to send', (t) => {
+test('while a probe is outstanding, the leader sends no further entries to that follower', (t) => {
   const node = leader({ ...two, terms: [1, 1, 1] });
   for (let i = 0; i < 5; i += 1) node.propose('x');
 
@@ -133,7 +138,7 @@ test('a probe is one message, however much there is to send', (t) => {
   t.is(progressOf(node, 'n2').state, 'probe');
 });
 
-test('the uncommitted bytes limit rejects a proposal, but not the noop (etcd TestUncommittedEntryLimit)', (t) => {
+test('uncommittedBytesMax rejects further proposals, except empty ones (etcd TestUncommittedEntryLimit)', (t) => {
   const node = streaming({ uncommittedBytesMax: 1024 });
   for (let i = 0; i < 1024; i += 1) t.true(node.propose('x').accepted);
 
@@ -145,7 +150,7 @@ test('the uncommitted bytes limit rejects a proposal, but not the noop (etcd Tes
   t.true(node.propose('x').accepted);
 });
 
-test('a batch above the limit is taken when nothing is uncommitted (etcd)', (t) => {
+test('a proposal larger than uncommittedBytesMax is accepted if nothing is uncommitted (etcd)', (t) => {
   const node = streaming({ uncommittedBytesMax: 1024 });
 
   t.true(node.propose(text(2048)).accepted);
@@ -155,14 +160,14 @@ test('a batch above the limit is taken when nothing is uncommitted (etcd)', (t) 
   t.true(node.propose('x').accepted);
 });
 
-test('entries of earlier leaders do not use up the limit (raft-rs …after_leader_election)', (t) => {
+test('entries from earlier leaders do not count toward uncommittedBytesMax (raft-rs …after_leader_election)', (t) => {
   const node = leader({ ...two, terms: [1, 1, 1, 1], uncommittedBytesMax: 10 });
 
   t.true(node.propose(text(9)).accepted);
   t.false(node.propose(text(9)).accepted);
 });
 
-test('the limit is free again for the next leader after a change of leader (etcd)', (t) => {
+test('a leader that reached uncommittedBytesMax accepts proposals again when it is reelected (etcd)', (t) => {
   const net = new TestNetwork({
     size: 3,
     uncommittedBytesMax: 10,
@@ -194,7 +199,7 @@ test('a follower marked unreachable streams again after one heartbeat (etcd …r
   t.is(progressOf(net.node('n1'), 'n3').state, 'replicate');
 });
 
-test('a send that keeps failing costs one message a heartbeat, not a storm', (t) => {
+test('after a failed send, the leader sends that follower no entries until it responds to a heartbeat', (t) => {
   const node = streaming();
   node.propose('x');
   node.sent();
@@ -236,7 +241,7 @@ test('a new commit index is sent within a tick, and only to followers that lack 
   );
 });
 
-test('pitfall 20: tiny limits, a slow follower, compaction and loss: windows end empty', (t) => {
+test('pitfall 20: with tiny windows, compaction and message loss, all windows are empty once the network heals', (t) => {
   for (let seed = 0; seed < 10; seed += 1) {
     const net = new TestNetwork({
       size: 3,
@@ -269,7 +274,7 @@ test('pitfall 20: tiny limits, a slow follower, compaction and loss: windows end
   }
 });
 
-test('pitfall 20: an acknowledgement of 0 after compaction is not a match (etcd e419ba5)', (t) => {
+test('pitfall 20: a follower that acknowledges index 0 after the log was compacted gets a snapshot (etcd e419ba5)', (t) => {
   const node = leader({ ...two, base: { index: 5, term: 1 }, terms: [1] });
 
   node.step(appended({ term: 2, matchIndex: 0 }));
@@ -280,7 +285,7 @@ test('pitfall 20: an acknowledgement of 0 after compaction is not a match (etcd 
   t.is(progressOf(node, 'n2').state, 'snapshot');
 });
 
-test('pitfall 21: a tail of many terms is passed in few rounds, then caught up without writes', (t) => {
+test('pitfall 21: a follower with conflicting entries from 120 terms catches up after at most 4 rejections', (t) => {
   const tail = Array.from({ length: 120 }, (_, i) => 2 + i);
   const each = (id: string) => ({
     terms: id === 'n3' ? [1, ...tail] : [1, ...Array.from({ length: 60 }, () => 200)],
@@ -298,7 +303,7 @@ test('pitfall 21: a tail of many terms is passed in few rounds, then caught up w
   t.deepEqual(net.node('n3').terms, net.node('n1').terms);
 });
 
-test('pitfall 21: a node without any log catches up to a leader that has all of it', (t) => {
+test('pitfall 21: a node with an empty log catches up on 300 entries through a small window', (t) => {
   const each = (id: string) => ({ terms: id === 'n3' ? [] : Array.from({ length: 300 }, () => 1) });
   const net = new TestNetwork({ size: 3, each, seed: 22, inflightEntriesMax: 7 });
 
@@ -307,7 +312,7 @@ test('pitfall 21: a node without any log catches up to a leader that has all of 
   t.is(net.node('n3').applied.length, 301);
 });
 
-test('a response resumes streaming only to its follower: in-flight windows are independent', (t) => {
+test('each follower has its own window, so a response resumes streaming only to its sender', (t) => {
   const node = leader({ inflightEntriesMax: 2 });
   const other = follower({ id: 'n2' });
   other.raft.tick();

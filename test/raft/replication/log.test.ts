@@ -1,5 +1,5 @@
 /**
- * The log of headers against a plain list of entries.
+ * Tests the Raft core's in-memory log of entry metadata, mostly by comparing it with a plain array.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -28,7 +28,7 @@ const someTerms = fc
   .array(fc.integer({ min: 1, max: 30 }), { maxLength: 20 })
   .map((terms) => terms.sort((a, b) => a - b));
 
-test('the last position not above another: same as a search from the end', (t) => {
+test('lastPossibleMatch() finds the same position as a linear search from the end of the log', (t) => {
   const index = fc.integer({ min: 0, max: 25 });
   fc.assert(
     fc.property(someTerms, index, fc.integer({ min: 0, max: 40 }), (terms, limit, term) => {
@@ -42,7 +42,7 @@ test('the last position not above another: same as a search from the end', (t) =
   t.pass();
 });
 
-/** What a log may go through, as commands for log and model. */
+/** An operation that is applied to both the log and the model. */
 type Change =
   | { readonly kind: 'append'; readonly step: number; readonly bytes: number }
   | { readonly kind: 'truncate' | 'compact'; readonly at: number }
@@ -64,7 +64,7 @@ const change: fc.Arbitrary<Change> = fc.oneof(
 
 interface Model {
   base: number;
-  /** All entries ever, those before the base included. */
+  /** All entries, including compacted ones. */
   entries: { term: number; bytes: number }[];
   taken: number;
 }
@@ -122,7 +122,7 @@ function compare(log: Log, { base, entries }: Model): boolean {
   );
 }
 
-test('appended, truncated, compacted, handed out: the log is the list it stands for', (t) => {
+test('under random appends, truncations and compactions, the log matches a plain array of entries', (t) => {
   fc.assert(
     fc.property(fc.array(change, { maxLength: 60 }), (changes) => {
       const log = createLog(emptyLog);
@@ -138,7 +138,7 @@ test('appended, truncated, compacted, handed out: the log is the list it stands 
   t.pass();
 });
 
-test('what was compacted is cut off in bulk, and the rest stays as it is', (t) => {
+test('repeated compaction frees the memory of the compacted entries, and leaves the rest intact', (t) => {
   const log = logOf(Array.from({ length: 1000 }, () => 1));
 
   for (let index = 1; index <= 999; index += 1) compactThrough(log, index);
@@ -149,7 +149,7 @@ test('what was compacted is cut off in bulk, and the rest stays as it is', (t) =
   t.is(bytesBetween(log, 999, 1000), '1000/1'.length);
 });
 
-test('a recovered log may begin before the snapshot, its base then needs a term', (t) => {
+test('a recovered log can start before its snapshot, and keeps its first entry only if baseTerm is given', (t) => {
   const entries = [entryAt(4, 2), entryAt(5, 2), entryAt(6, 3)];
   const recovered = { snapshotIndex: 5, snapshotTerm: 2, entries };
 
@@ -161,7 +161,7 @@ test('a recovered log may begin before the snapshot, its base then needs a term'
   t.deepEqual([lastIndex(withTerm), lastIndex(without)], [6, 6]);
 });
 
-test('a truncation takes back what was durable', (t) => {
+test('truncating the log lowers stableIndex to the last remaining entry', (t) => {
   const log = logOf([1, 1, 1]);
 
   truncateFrom(log, 2);

@@ -1,4 +1,7 @@
-/** What a leader sends with its heartbeats while a follower has unacknowledged entries. */
+/**
+ * Tests when a leader resends unacknowledged entries together with its heartbeats. It resends more
+ * often on a link that has lost entries, and less often on one that is merely slow.
+ */
 import test from 'ava';
 import { appended, heartbeatAnswer, only } from '../harness/messages.js';
 import type { TestNode } from '../harness/node.js';
@@ -35,7 +38,7 @@ function resends(node: TestNode, heartbeats: number): number[] {
 }
 
 for (const [losses, expected] of [0, 0, 1, 4, 16, 64, 256, 256].entries()) {
-  test(`after ${losses} losses, ${expected} heartbeats in a row resend an entry`, (t) => {
+  test(`after ${losses} lost entries, the next ${expected} heartbeats each resend an unacknowledged entry`, (t) => {
     const node = streaming();
     for (let at = 0; at < losses; at += 1) loseEntry(node);
 
@@ -45,14 +48,14 @@ for (const [losses, expected] of [0, 0, 1, 4, 16, 64, 256, 256].entries()) {
   });
 }
 
-test('heartbeats bring no AppendEntries to a follower that has acknowledged everything', (t) => {
+test('the leader sends no AppendEntries with its heartbeats if the follower has acknowledged everything', (t) => {
   const node = streaming();
   for (let at = 0; at < 3; at += 1) loseEntry(node);
 
   t.deepEqual(resends(node, 3), []);
 });
 
-test('an entry that arrives twice reduces the resends', (t) => {
+test('a duplicate acknowledgement, which shows that a resend was unnecessary, reduces the number of resends', (t) => {
   const node = streaming();
   for (let at = 0; at < 3; at += 1) loseEntry(node);
 
@@ -62,7 +65,7 @@ test('an entry that arrives twice reduces the resends', (t) => {
   t.deepEqual(resends(node, 3), [1, 0, 0]);
 });
 
-test('a quick acknowledgement with more entries in flight reduces the resends', (t) => {
+test('a quick acknowledgement while more entries are in flight reduces the number of resends', (t) => {
   const node = streaming();
   for (let at = 0; at < 3; at += 1) loseEntry(node);
   node.propose('x');
@@ -73,7 +76,7 @@ test('a quick acknowledgement with more entries in flight reduces the resends', 
   t.deepEqual(resends(node, 2), [1, 0]);
 });
 
-test('a partial acknowledgement allows no new resends', (t) => {
+test('acknowledging only some of the entries in flight does not allow further resends', (t) => {
   const node = streaming();
   for (let at = 0; at < 2; at += 1) loseEntry(node);
   node.propose('x');
@@ -85,7 +88,7 @@ test('a partial acknowledgement allows no new resends', (t) => {
   t.deepEqual(resends(node, 2), [0, 0]);
 });
 
-test('the resends stop once the link has delivered 40 entries without them', (t) => {
+test('resending stops once the link has delivered 40 entries without loss', (t) => {
   const node = streaming();
   for (let at = 0; at < 10; at += 1) loseEntry(node);
 

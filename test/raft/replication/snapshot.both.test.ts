@@ -1,4 +1,8 @@
-/** InstallSnapshot (§7): parts, resume, loss, conflicts; rows 22 to 24 and 26 of the pitfalls. */
+/**
+ * Tests InstallSnapshot (§7), which sends a snapshot in parts to a follower that needs compacted
+ * entries: resuming a transfer, lost and duplicated parts, and conflicts with the follower's log. A
+ * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ */
 import fc from 'fast-check';
 import { InvariantError } from '../../../src/raft/index.js';
 import { sized, test, times } from '../../support/soak.js';
@@ -23,7 +27,7 @@ function partsOf(node: TestNode): [number, number][] {
   return only(node.sent(), 'install-snapshot').map((m) => [m.snapshotIndex, m.offset]);
 }
 
-test('§7: a follower that lacks what was compacted is sent the snapshot, one part at a time', (t) => {
+test('§7: a follower that needs compacted entries is sent the snapshot, one part at a time', (t) => {
   const node = leader(compacted);
 
   node.step(appended(refusal));
@@ -37,7 +41,7 @@ test('§7: a follower that lacks what was compacted is sent the snapshot, one pa
   t.deepEqual(partsOf(node), [], 'heartbeats go on, the next part waits for its answer');
 });
 
-test('§7: once it is installed, entries follow', (t) => {
+test('§7: once the follower has installed the snapshot, the leader sends the entries after it', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   node.sent();
@@ -49,7 +53,7 @@ test('§7: once it is installed, entries follow', (t) => {
   t.deepEqual([first?.prevLogIndex, first?.entries.map(({ index }) => index)], [5, [6, 7]]);
 });
 
-test('pitfall 26: a part that was lost is sent again, and not before its time', (t) => {
+test('pitfall 26: a snapshot part is resent only once a rejection shows that it was lost', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   t.deepEqual(partsOf(node), [[5, 0]]);
@@ -66,7 +70,7 @@ test('pitfall 26: a part that was lost is sent again, and not before its time', 
   t.deepEqual(partsOf(node), [[5, 0]]);
 });
 
-test('pitfall 26: a duplicate response starts no second stream; one for another snapshot is ignored', (t) => {
+test('pitfall 26: duplicate responses, and responses about another snapshot, cause no extra parts to be sent', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   node.sent();
@@ -78,7 +82,7 @@ test('pitfall 26: a duplicate response starts no second stream; one for another 
   t.deepEqual(partsOf(node), [[5, 40]]);
 });
 
-test('pitfall 26: a snapshot that is there no more is replaced by the newest', (t) => {
+test('pitfall 26: if the snapshot being sent is deleted, the transfer restarts with the newest snapshot', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   node.sent();
@@ -96,7 +100,7 @@ test('pitfall 26: a snapshot that is there no more is replaced by the newest', (
   t.deepEqual(partsOf(cluster), [[7, 0]]);
 });
 
-test('a missing snapshot that has no successor is not requested again immediately', (t) => {
+test('if the snapshot being sent is missing and there is no newer one, the leader does not retry immediately', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   node.sent();
@@ -107,7 +111,7 @@ test('a missing snapshot that has no successor is not requested again immediatel
   t.deepEqual(node.sent(), []);
 });
 
-test('after a snapshot without a successor is gone, its transfer begins at the start', (t) => {
+test('if the snapshot being sent is missing and there is no newer one, the later retry starts at offset 0', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal), installAnswer({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
   node.sent();
@@ -119,7 +123,7 @@ test('after a snapshot without a successor is gone, its transfer begins at the s
   t.deepEqual(partsOf(node), [[5, 0]]);
 });
 
-test('a late report that a snapshot is gone sends none to a peer that has installed it', (t) => {
+test('a late snapshotGone() starts no transfer to a follower that has already installed the snapshot', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal), appended({ term: 2, matchIndex: 5, prevLogIndex: 5 }));
   node.sent();
@@ -130,11 +134,11 @@ test('a late report that a snapshot is gone sends none to a peer that has instal
   t.deepEqual([partsOf(node), progressOf(node, 'n2').state], [[], 'replicate']);
 });
 
-test('a node that does not lead keeps no snapshot for a peer', (t) => {
+test('a follower reports no outgoing snapshot transfer', (t) => {
   t.is(follower(compacted).raft.transfer, undefined);
 });
 
-test('pitfall 26: a leader keeps the oldest snapshot that a living peer is getting', (t) => {
+test('pitfall 26: a leader retains the oldest snapshot that a responsive follower is still receiving', (t) => {
   const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
   const node = leader({ ...compacted, voters, electionTicksMin: 10, electionTicksMax: 20 });
   const kept = () => node.raft.transfer?.index;
@@ -153,7 +157,7 @@ test('pitfall 26: a leader keeps the oldest snapshot that a living peer is getti
   t.is(kept(), 5);
 });
 
-test('pitfall 26: a follower that has all of it says so, and gets entries', (t) => {
+test('pitfall 26: a follower that has already committed past a snapshot acknowledges without installing it', (t) => {
   const node = follower({ terms: [1, 1, 1], hardState: { currentTerm: 2 } });
   node.step(append({ term: 2, prev: [3, 1], leaderCommit: 3 }));
   node.sent();
@@ -165,7 +169,7 @@ test('pitfall 26: a follower that has all of it says so, and gets entries', (t) 
   t.is(node.installs, 0);
 });
 
-test('pitfall 26: a last part that is repeated after the install is acknowledged again', (t) => {
+test('pitfall 26: a duplicate of the last part is acknowledged again, but not installed twice', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
   const part = installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 });
   node.step(part);
@@ -177,7 +181,7 @@ test('pitfall 26: a last part that is repeated after the install is acknowledged
   t.is(node.installs, 1);
 });
 
-test('a follower that could not use a snapshot asks for it from the start', (t) => {
+test('a follower that failed to install a snapshot requests it again from offset 0', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
   const part = { term: 2, snapshotIndex: 5, snapshotTerm: 1 };
   node.step(installSnapshot({ ...part, bytes: encode('['), isLast: false }));
@@ -190,7 +194,7 @@ test('a follower that could not use a snapshot asks for it from the start', (t) 
   t.is(node.installs, 0);
 });
 
-test('pitfall 22: a tail that conflicts at the snapshot index goes with the snapshot', (t) => {
+test('pitfall 22: installing a snapshot discards a log that conflicts with it at the snapshot index', (t) => {
   const node = follower({ terms: [1, 1, 1, 1], hardState: { currentTerm: 4 } });
 
   node.step(installSnapshot({ term: 4, snapshotIndex: 3, snapshotTerm: 3 }));
@@ -202,7 +206,7 @@ test('pitfall 22: a tail that conflicts at the snapshot index goes with the snap
   t.deepEqual(node.terms, [4]);
 });
 
-test('pitfall 22: a tail that goes on behind the snapshot stays (§7)', (t) => {
+test('pitfall 22: installing a snapshot keeps the later entries of a log that matches it (§7)', (t) => {
   const node = follower({ terms: [1, 1, 2, 2], hardState: { currentTerm: 4 } });
 
   node.step(installSnapshot({ term: 4, snapshotIndex: 3, snapshotTerm: 2 }));
@@ -211,7 +215,7 @@ test('pitfall 22: a tail that goes on behind the snapshot stays (§7)', (t) => {
   t.deepEqual(node.terms, [2]);
 });
 
-test('pitfall 23: an older snapshot never takes the place of newer state', (t) => {
+test("pitfall 23: a snapshot that is older than the follower's state is not installed", (t) => {
   const node = follower({ base: { index: 5, term: 2 }, terms: [], hardState: { currentTerm: 4 } });
 
   node.step(installSnapshot({ term: 4, snapshotIndex: 4, snapshotTerm: 2 }));
@@ -226,7 +230,7 @@ test("pitfall 23: entries that arrive with a snapshot's last part and go beyond 
   const entries = append({ term: 2, prev: [2, 1], terms: [1, 1, 1, 1], leaderCommit: 6 });
   const snapshot = installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 });
 
-  // One drain has both: what the network delayed, and the snapshot that was sent instead.
+  // One batch contains both the delayed entries and the snapshot that was sent in their place.
   node.raft.step(snapshot);
   node.step(entries);
 
@@ -236,7 +240,7 @@ test("pitfall 23: entries that arrive with a snapshot's last part and go beyond 
   t.like(only(node.sent(), 'append-entries-response')[0], { success: true, matchIndex: 6 });
 });
 
-test('pitfall 23: entries that are committed just as far as a snapshot make it void, too', (t) => {
+test('pitfall 23: a snapshot is not installed if entries are committed up to exactly its index first', (t) => {
   const node = follower({ terms: [1, 1], hardState: { currentTerm: 2 } });
 
   node.raft.step(installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 }));
@@ -245,7 +249,7 @@ test('pitfall 23: entries that are committed just as far as a snapshot make it v
   t.deepEqual([node.raft.commitIndex, node.installs], [5, 0]);
 });
 
-test('a snapshot that no leader has sent is acknowledged to nobody', (t) => {
+test('installed() sends no acknowledgement for a snapshot that no leader sent', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
 
   node.raft.installed(5, 1);
@@ -254,7 +258,7 @@ test('a snapshot that no leader has sent is acknowledged to nobody', (t) => {
   t.deepEqual(node.raft.ready().messagesAfterDurable, []);
 });
 
-test('a transfer goes on where it was, or from the start for a node that knows nothing of it', (t) => {
+test('a follower requests the next offset of a transfer, or offset 0 if it missed the first part', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 4 } });
   const part = { term: 4, snapshotIndex: 9, snapshotTerm: 3, isLast: false };
   const wanted = () => only(node.sent(), 'install-snapshot-response').map((m) => m.nextOffset);
@@ -270,7 +274,7 @@ test('a transfer goes on where it was, or from the start for a node that knows n
   t.is(node.installs, 1);
 });
 
-test('pitfall 26: parts of two leaders are never put together, though they name the same snapshot', (t) => {
+test('pitfall 26: parts from two leaders are never combined, even if their snapshots have the same index and term', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 4 } });
   const part = { term: 4, snapshotIndex: 9, snapshotTerm: 3 };
   const rest = { ...part, term: 5, from: 'n3' };
@@ -297,7 +301,7 @@ test('§5.1: a snapshot part from an older term is rejected', (t) => {
   t.like(node.sent()[0], { kind: 'install-snapshot-response', term: 4, nextOffset: 0 });
 });
 
-test('pitfall 24: appends at, below and above the snapshot index after an install', (t) => {
+test('pitfall 24: after an install, AppendEntries is accepted at or below the snapshot index, and rejected above it', (t) => {
   for (const [prev, isTaken] of [
     [[3, 3], true],
     [[1, 1], true],
@@ -314,7 +318,7 @@ test('pitfall 24: appends at, below and above the snapshot index after an instal
   }
 });
 
-test('the vote for a snapshot is the disk’s: it is acknowledged once it is durable (pitfall 17)', (t) => {
+test('a snapshot is acknowledged only once it is persisted (pitfall 17)', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 4 } });
   node.isDiskSlow = true;
 
@@ -327,7 +331,7 @@ test('the vote for a snapshot is the disk’s: it is acknowledged once it is dur
   t.like(node.sent()[0], { kind: 'append-entries-response', matchIndex: 3 });
 });
 
-test('of two snapshots that come before one is handed out the later is installed', (t) => {
+test('if two snapshots arrive before the next Ready batch, only the one that arrived last is installed', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 4 } });
   const bytes = encode(JSON.stringify([]));
 
@@ -342,37 +346,40 @@ test('of two snapshots that come before one is handed out the later is installed
   t.like(node.sent().at(-1), { to: 'n3', kind: 'append-entries-response', matchIndex: 3 });
 });
 
-sized('any history in which logs are compacted before everybody has them @slow', (t) => {
-  let installs = 0;
-  const rate = (max: number): fc.Arbitrary<number> =>
-    fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);
-  const options = fc.record({
-    seed: fc.integer(),
-    size: fc.constantFrom(2, 3, 5),
-    steps: fc.constant(200),
-    faultRates: fc.record({ loss: rate(0.3), duplication: rate(0.5), reorder: rate(0.5) }),
-    hasSlowDisks: fc.boolean(),
-    preVote: fc.boolean(),
-    checkQuorum: fc.boolean(),
-    crash: rate(0.05),
-    cut: rate(0.2),
-    compact: fc.constant(0.3),
-    gathering: rate(0.5),
-    isCompactionFree: fc.constant(true),
-  });
+sized(
+  'the cluster converges after random faults, even if logs are compacted before every node has them @slow',
+  (t) => {
+    let installs = 0;
+    const rate = (max: number): fc.Arbitrary<number> =>
+      fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);
+    const options = fc.record({
+      seed: fc.integer(),
+      size: fc.constantFrom(2, 3, 5),
+      steps: fc.constant(200),
+      faultRates: fc.record({ loss: rate(0.3), duplication: rate(0.5), reorder: rate(0.5) }),
+      hasSlowDisks: fc.boolean(),
+      preVote: fc.boolean(),
+      checkQuorum: fc.boolean(),
+      crash: rate(0.05),
+      cut: rate(0.2),
+      compact: fc.constant(0.3),
+      gathering: rate(0.5),
+      isCompactionFree: fc.constant(true),
+    });
 
-  fc.assert(
-    fc.property(options, (one) => {
-      const outcome = runTurmoil(one);
-      requireConvergence(outcome, 600);
-      for (const node of outcome.net.nodes.values()) installs += node.installs;
-    }),
-    { numRuns: times(10, 60) },
-  );
-  t.true(installs > times(0, 20), `${installs} installs`);
-});
+    fc.assert(
+      fc.property(options, (one) => {
+        const outcome = runTurmoil(one);
+        requireConvergence(outcome, 600);
+        for (const node of outcome.net.nodes.values()) installs += node.installs;
+      }),
+      { numRuns: times(10, 60) },
+    );
+    t.true(installs > times(0, 20), `${installs} installs`);
+  },
+);
 
-test('a node that was away while everything was compacted catches up without a write', (t) => {
+test('a node that missed all compacted entries catches up from a snapshot without a new write', (t) => {
   const each = (id: string) =>
     id === 'n3'
       ? { terms: [] }

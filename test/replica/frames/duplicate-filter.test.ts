@@ -1,3 +1,7 @@
+/**
+ * Tests `DuplicateFilter`, which makes a node handle only the first copy of a request that the
+ * network has duplicated.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
@@ -17,7 +21,7 @@ function request(id: number, { source = 7, incarnation = 1 } = {}): Frame {
   };
 }
 
-test('of any requests in nearly any order, each is taken in once', (t) => {
+test('each request id is accepted exactly once, even if requests arrive out of order or ids wrap around', (t) => {
   const start = fc.constantFrom(1, 4_095, 4_096, 2 ** 31 - 20);
   const sent = fc.array(fc.nat({ max: 3_000 }), { minLength: 1, maxLength: 60, size: 'max' });
   t.notThrows(() =>
@@ -46,7 +50,7 @@ test('a request that is too old to be checked for duplication is dropped', (t) =
   t.false(filter.isFirst(request(9_000)));
 });
 
-test('senders, and the incarnations of one, count for themselves', (t) => {
+test('request ids are tracked separately for each sender, and start over when the sender restarts', (t) => {
   const filter = new DuplicateFilter();
   filter.isFirst(request(5));
 
@@ -57,7 +61,7 @@ test('senders, and the incarnations of one, count for themselves', (t) => {
   t.true(filter.isFirst(request(5, { incarnation: 2 })));
 });
 
-test('requests without an id are all taken in', (t) => {
+test('requests without an id are always accepted', (t) => {
   const filter = new DuplicateFilter();
 
   t.true(filter.isFirst(request(0)));

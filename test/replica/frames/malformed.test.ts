@@ -1,4 +1,7 @@
-/** What comes from outside is checked before it gets into the log, or near the state machine. */
+/**
+ * Tests that a node rejects malformed client requests before they reach the log or the state
+ * machine.
+ */
 import test from 'ava';
 import { batchField, batchHeaderBytes } from '../../../src/protocol/command.js';
 import { clientFrame } from '../../../src/protocol/frames.js';
@@ -19,14 +22,14 @@ function damaged(offset: number, word: number): Buffer {
 
 const good = bytesOf({ commands: [set('a', 1)] });
 const nonsense: Readonly<Record<string, Buffer>> = {
-  nothing: Buffer.alloc(0),
-  'half a header': good.subarray(0, batchHeaderBytes / 2),
-  'a batch that claims more bytes': damaged(batchField.byteLength, 4096),
-  'more commands than there are': damaged(batchField.count, 9),
+  'an empty frame': Buffer.alloc(0),
+  'a truncated batch header': good.subarray(0, batchHeaderBytes / 2),
+  'a batch whose length field is too large': damaged(batchField.byteLength, 4096),
+  'a batch whose command count is too large': damaged(batchField.count, 9),
   'a value that ends after its batch': damaged(batchHeaderBytes + 4, 0xffff_fff0),
-  'two batches, of which one would answer for another client': Buffer.concat([good, good]),
-  'a batch and a rest': Buffer.concat([good, Buffer.alloc(8)]),
-  'a client that is not a number': bytesOf({ clientId: Number.NaN, commands: [set('a', 1)] }),
+  'two batches in one frame': Buffer.concat([good, good]),
+  'a batch with trailing bytes': Buffer.concat([good, Buffer.alloc(8)]),
+  'a client id of NaN': bytesOf({ clientId: Number.NaN, commands: [set('a', 1)] }),
 };
 
 const malformed: Answer = { kind: 'refused', reason: 'malformed', leader: 0 };
@@ -47,7 +50,7 @@ for (const [name, body] of Object.entries(nonsense)) {
   });
 }
 
-test('a malformed batch costs its own client only: the others of its drain are served', (t) => {
+test('a malformed batch is rejected without affecting the valid batches that arrive with it', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
 

@@ -1,3 +1,8 @@
+/**
+ * Tests the conversion between the binary frames that nodes exchange and readable JSON records. The
+ * records use the message names of the chistributed course project, in which a forwarded write is a
+ * `redirectSet`.
+ */
 import test from 'ava';
 import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
 import { BatchWriter } from '../../../src/protocol/batch-writer.js';
@@ -31,7 +36,7 @@ const rest = { leaderCommit: 4, replicatedByAll: 1 };
 const beat = { leaderCommit: 4, replicatedByAll: 1, sentAt: 70, isResting: true };
 const answer = { success: false, matchIndex: 0, prevLogIndex: 9, lastLogIndex: 6 };
 
-/** Every type between nodes, and the kind of message that it stands for. */
+/** Examples of every record type, each with the kind of Raft message that it represents. */
 const records: readonly (readonly [Message['kind'], MessageRecord['type'], object])[] = [
   ['append-entries', 'appendEntries', { ...append, entries: [], ...rest }],
   [
@@ -75,7 +80,7 @@ const records: readonly (readonly [Message['kind'], MessageRecord['type'], objec
 for (const [at, [kind, type, fields]] of records.entries()) {
   const record = { type, fields } as MessageRecord;
 
-  test(`${at + 1}: a ${kind} reads as ${type}, and is written from it`, (t) => {
+  test(`example ${at + 1}: a ${type} record is encoded as a ${kind} frame, and decoded to the same record`, (t) => {
     const message = decodeMessage(framed(record), 'n1', 'n2');
 
     t.is(message?.kind, kind);
@@ -84,13 +89,13 @@ for (const [at, [kind, type, fields]] of records.entries()) {
   });
 }
 
-test('every kind of message between nodes has a record', (t) => {
+test('the examples cover every kind of message between nodes', (t) => {
   const kinds = new Set(records.map(([kind]) => kind));
 
   t.deepEqual([...kinds].sort(), Object.keys(messageCode).sort());
 });
 
-test('the fields of a message arrive where the core expects them', (t) => {
+test('an appendEntries record is decoded to a Raft message with the same fields and entries', (t) => {
   const record = {
     type: 'appendEntries',
     fields: { ...append, entries: [noop, { term: 3, commands }], ...rest },
@@ -110,7 +115,7 @@ test('the fields of a message arrive where the core expects them', (t) => {
   );
 });
 
-test('a set on its way to the leader is a redirectSet, with all that it asks for', (t) => {
+test('a write that is forwarded to the leader is shown as a redirectSet with all of its commands', (t) => {
   const writer = new BatchWriter();
   const bytes = Buffer.alloc(1_024);
   writer.reset(bytes);
@@ -134,7 +139,7 @@ test('a set on its way to the leader is a redirectSet, with all that it asks for
   });
 });
 
-test('a redirectSet may have its key and value as in the course project', (t) => {
+test('a redirectSet record can have a single key and value, as in the chistributed course project', (t) => {
   const fields = { id: 3, key: 'A', value: '1' };
 
   t.deepEqual(recordOf(framed({ type: 'redirectSet', fields })), {
@@ -157,7 +162,7 @@ test('the response to a redirectSet contains an error if the leader rejected it'
   });
 });
 
-test('other frames, and types that nodes do not know, are none', (t) => {
+test('a client frame has no record, and a record of an unknown type has no frame', (t) => {
   t.is(recordOf(frame(clientFrame.leaderHint, Buffer.alloc(16))), undefined);
   t.is(frameOfRecord({ type: 'hello', fields: {} }), undefined);
 });
@@ -181,14 +186,14 @@ const refused: readonly (readonly [type: string, fields: MessageRecord['fields']
   ];
 
 for (const [type, fields, says] of refused) {
-  test(`a ${type} whose ${says} is rejected`, (t) => {
+  test(`an invalid ${type} record is rejected with the message: ${says}`, (t) => {
     const error = t.throws(() => frameOfRecord({ type, fields }), { code: 'RAFT_INVALID_OPTION' });
 
     t.true(error.message.startsWith(says), error.message);
   });
 }
 
-test('the values of every codec are shown', (t) => {
+test('a record shows a JSON value as data, and a plain-text value as a string', (t) => {
   const writer = new BatchWriter();
   const bytes = Buffer.alloc(1_024);
   writer.reset(bytes);
@@ -205,7 +210,7 @@ test('the values of every codec are shown', (t) => {
   ]);
 });
 
-test('a record has only the beginning of a value whose parts double at each level', (t) => {
+test('a record truncates a value whose printed size doubles at each nesting level', (t) => {
   let value: unknown = 1;
   for (let level = 0; level < 100; level += 1) value = [value, value];
 

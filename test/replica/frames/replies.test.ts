@@ -1,15 +1,19 @@
+/**
+ * Tests `Replies`, which sends a node's responses to clients. If a client's ring buffer is full, it
+ * queues the responses and stops reading that client's requests.
+ */
 import test from 'ava';
 import { clientFrame, rejectionCode } from '../../../src/protocol/frames.js';
 import type { Channel } from '../../../src/replica/channel.js';
 import { Replies } from '../../../src/replica/replies.js';
 
-/** A channel that has room for nothing, until it has. */
+/** A channel that is full until `isOpen` is set. */
 class Narrow implements Channel {
   readonly bytes: Buffer = Buffer.alloc(256);
   readonly offset = 0;
   refusal: Channel['refusal'] = 'full';
   isOpen = false;
-  /** Longer frames are refused for ever. */
+  /** Longer frames are always rejected. */
   frameBytesMax = 256;
   readonly sent: { requestId: number; kind: number; body: Buffer }[] = [];
   #requestId = 0;
@@ -31,7 +35,7 @@ class Narrow implements Channel {
   }
 }
 
-test('responses that wait for ring space keep their own bytes (seed 3009 of the simulator)', (t) => {
+test('responses that are queued for a full ring buffer are later sent in order and intact (simulator seed 3009)', (t) => {
   const channel = new Narrow();
   const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
   const replies = new Replies(exchange, () => true);
@@ -57,7 +61,7 @@ for (const [kind, reason] of [
   [clientFrame.partOfReply, 'answer-too-large'],
   [clientFrame.writeReply, 'in-doubt'],
 ] as const) {
-  test(`a response of kind ${kind} that is too large for any ring is rejected as ${reason}`, (t) => {
+  test(`a response of kind ${kind} that can never fit in the ring buffer is replaced by the rejection ${reason}`, (t) => {
     const channel = new Narrow();
     channel.isOpen = true;
     const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
@@ -72,7 +76,7 @@ for (const [kind, reason] of [
   });
 }
 
-test('a client that exits with unread responses is no longer held (seed 2640015491210)', (t) => {
+test('when a client exits with queued responses, the node stops blocking its requests (seed 2640015491210)', (t) => {
   const held = new Set<number>();
   const exchange = {
     channel: () => new Narrow(),

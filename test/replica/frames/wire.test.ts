@@ -1,3 +1,4 @@
+/** Tests the binary wire format of the Raft messages that nodes exchange. */
 import test from 'ava';
 import { allocateLink } from '../../../src/actor/mailbox/link.js';
 import { LinkWriter } from '../../../src/actor/mailbox/link-writer.js';
@@ -137,7 +138,7 @@ function carry(
 }
 
 for (const [at, message] of messages.entries()) {
-  test(`message ${at}, of kind ${message.kind}, arrives as it was sent`, (t) => {
+  test(`example ${at}: a ${message.kind} message is unchanged after it is encoded, sent and decoded`, (t) => {
     const decoded = carry(message, () => 7);
 
     const plain = (one: Message | undefined): unknown =>
@@ -148,7 +149,7 @@ for (const [at, message] of messages.entries()) {
   });
 }
 
-test('every kind of message has a unique code, and examples in the list above', (t) => {
+test('every kind of message has a unique code, a name, and an example in this file', (t) => {
   const kinds = Object.keys(messageCode);
 
   t.is(new Set(Object.values(messageCode)).size, kinds.length);
@@ -160,7 +161,7 @@ test('every kind of message has a unique code, and examples in the list above', 
   t.is(frameName(63), 'kind-63');
 });
 
-test('entries that are not stored yet replace the end of the stored log', (t) => {
+test('when AppendEntries is encoded, entries that are not yet stored override the end of the stored log', (t) => {
   const append = messages[0] as Message;
   const [first, ...rest] = entries as [Entry, ...Entry[]];
   const stale = (at: number): number => (at === first.index ? 7 : 6);
@@ -180,7 +181,7 @@ test('entries that are not stored yet replace the end of the stored log', (t) =>
   );
 });
 
-test('an append of entries that the log no longer holds is not sent with other bytes', (t) => {
+test('AppendEntries is not sent if one of its entries has since been replaced in the log', (t) => {
   const [append] = messages;
 
   t.is(

@@ -1,4 +1,9 @@
-/** Saving the state piece by piece, when something else comes in between. */
+/**
+ * Tests how a node writes snapshots incrementally, and how they interact with writes, installs and
+ * closing. A checkpoint is a snapshot that is saved so that the log can be trimmed. An export is
+ * one that is streamed to a reader as a backup. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
+ */
 import test from 'ava';
 import type { Raft } from '../../../src/raft/index.js';
 import { nodeBounds } from '../../../src/replica/bounds.js';
@@ -13,7 +18,7 @@ import { apply, set } from '../../protocol/batches.js';
 import { snapshotOf } from '../../protocol/snapshots.js';
 import { makeEntry } from '../../storage/model.js';
 
-/** What a checkpoint wants to know of a core that holds everything back. */
+/** A stub of the Raft core that never allows the log to be trimmed. */
 const raft = {
   snapshotTaken: () => {},
   compact: () => {},
@@ -43,7 +48,7 @@ function exportOf(id: string, minIndex: number) {
   return Object.assign(stream, { done });
 }
 
-test('an export whose snapshot is overtaken fails, and the state is still saved', async (t) => {
+test('an export fails if an incoming snapshot interrupts it, and a checkpoint is still saved afterwards', async (t) => {
   const storage = openMemoryStorage(createMemory({}));
   const machine = new StateMachine();
   for (let index = 1; index <= 40; index += 1) {
@@ -69,7 +74,7 @@ test('an export whose snapshot is overtaken fails, and the state is still saved'
   t.is(storage.log.snapshotIndex, 41);
 });
 
-/** A node with values that take a whole turn. An export is queued, and no checkpoint is due. */
+/** Creates a node whose values need more than one step to save, with an export queued. */
 function exporting(snapshotBytesMax = 2 ** 23) {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
   const machine = new StateMachine();
@@ -85,7 +90,7 @@ function exporting(snapshotBytesMax = 2 ** 23) {
   return { storage, checkpoint, queue, job: queue('first') };
 }
 
-test('an export job that comes while the state is saved gets the next snapshot, without a further word', async (t) => {
+test('an export that is queued while a snapshot is in progress is served automatically by the next one', async (t) => {
   const { checkpoint, queue, job } = exporting();
   t.true(checkpoint.step(1));
 
@@ -106,7 +111,7 @@ test('a checkpoint that becomes due during an export is taken right after it', (
   t.is(storage.log.snapshotIndex, 1);
 });
 
-test('a node that closes during an export still saves its state', (t) => {
+test('a node that closes during an export still saves a checkpoint', (t) => {
   const { storage, checkpoint } = exporting();
   checkpoint.recordApplied(2 ** 20, 1);
   t.true(checkpoint.step(1));
@@ -116,7 +121,7 @@ test('a node that closes during an export still saves its state', (t) => {
   t.is(storage.log.snapshotIndex, 1);
 });
 
-test('an export fails when the node installs a snapshot, so that its reader begins again', async (t) => {
+test('an export fails with RAFT_NODE_DOWN when the node installs a snapshot from the leader', async (t) => {
   const { storage, checkpoint, job } = exporting();
   t.true(checkpoint.step(1));
 
@@ -137,7 +142,7 @@ test('an export continues when the concurrent checkpoint runs out of space', asy
   t.is(storage.log.snapshotIndex, 0);
 });
 
-test('pitfall 19: a snapshot has the index of what was applied, whatever is committed', (t) => {
+test('pitfall 19: a snapshot is labeled with the last applied index, not with the commit index', (t) => {
   const storage = openMemoryStorage(createMemory({}));
   const machine = new StateMachine();
   for (let index = 1; index <= 40; index += 1) {
@@ -154,7 +159,7 @@ test('pitfall 19: a snapshot has the index of what was applied, whatever is comm
   t.is(storage.log.snapshotIndex, 30);
 });
 
-test('a small state is saved even if there is no space for its history', (t) => {
+test('a small state is saved even if its old revisions do not fit in the snapshot', (t) => {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax: 2 ** 16 }));
   const machine = new StateMachine();
   for (let index = 1; index <= 100; index += 1) {
@@ -170,7 +175,7 @@ test('a small state is saved even if there is no space for its history', (t) => 
   t.is(storage.log.snapshotIndex, 100);
 });
 
-test('the frames of one loop iteration share the space that is left in the log', (t) => {
+test('writes in one loop iteration share the remaining log space, even before they are stored', (t) => {
   const { entryBytesMax } = limits;
   const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
   const space = new LogSpace({ raft, storage, limits });
@@ -206,7 +211,7 @@ test('a closing cluster waits for a snapshot only if the log is long relative to
   t.is(checkpoint.closingProgress, undefined);
 });
 
-/** A node with 8 MB. Somebody has asked for them, and has not fetched any. */
+/** Creates a node with 8 MB of data, and an export whose reader has not yet read anything. */
 function streaming() {
   const storage = openMemoryStorage(createMemory({}));
   const machine = new StateMachine();
@@ -219,7 +224,7 @@ function streaming() {
   checkpoint.queueExport(stream);
   while (checkpoint.step(80));
   const parts: ExportPart[] = [];
-  /** Fetches all parts that are there. */
+  /** Reads all parts that are available. */
   const fetch = (): void => {
     for (let count = -1; count < parts.length && !parts.at(-1)?.isLast; ) {
       count = parts.length;
@@ -229,7 +234,7 @@ function streaming() {
   return { storage, machine, checkpoint, stream, parts, fetch };
 }
 
-test('a snapshot pauses for a slow reader, and goes on when it has read', (t) => {
+test('an export pauses for a slow reader, and continues once the reader has caught up', (t) => {
   const { machine, checkpoint, parts, fetch } = streaming();
 
   fetch();
@@ -242,7 +247,7 @@ test('a snapshot pauses for a slow reader, and goes on when it has read', (t) =>
   t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
 });
 
-test('a reader that stands still holds no checkpoint back, and still gets it all', (t) => {
+test('a stalled reader does not delay a checkpoint, and still receives the whole export', (t) => {
   const { storage, machine, checkpoint, parts, fetch } = streaming();
 
   checkpoint.recordApplied(limits.checkpointBytes, 1);
@@ -253,7 +258,7 @@ test('a reader that stands still holds no checkpoint back, and still gets it all
   t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
 });
 
-test('a reader that sets the pace holds the snapshot back, even if a checkpoint is due', (t) => {
+test('a reader with setsPace does delay the snapshot, even if a checkpoint is due', (t) => {
   const { storage, checkpoint, stream, fetch } = streaming();
   stream.setsPace = true;
 
@@ -265,7 +270,7 @@ test('a reader that sets the pace holds the snapshot back, even if a checkpoint 
   t.is(storage.log.snapshotIndex, 80);
 });
 
-test('writes that outrun a snapshot wait for it', (t) => {
+test('a checkpoint reports isBehind when writes outpace it, until it has caught up', (t) => {
   const { storage, machine } = streaming();
   const pace = new Pace(10);
   const checkpoint = checkpointOf({ raft, storage, machine, limits }, pace);
@@ -282,7 +287,7 @@ test('writes that outrun a snapshot wait for it', (t) => {
   t.true(checkpoint.savedBytes >= 2 ** 21 && checkpoint.savedBytes < 2 ** 22);
 });
 
-test('a small state is saved once the node has caught up, and again after a pause', (t) => {
+test('a small state is saved once the node has applied all committed entries, and then at most every 100 ticks', (t) => {
   const storage = openMemoryStorage(createMemory({}));
   const core = { ...raft, ticks: 0, commitIndex: 2 };
   const parts = { raft: core as Raft, storage, machine: new StateMachine() };

@@ -1,9 +1,10 @@
+/** Tests that a node whose memory is full rejects new data, but stays usable. */
 import test from 'ava';
 import { op } from '../../../src/protocol/command.js';
 import { outcome } from '../../../src/protocol/outcome.js';
 import { type Answer, Fleet } from '../fleet.js';
 
-test('a node whose memory is full rejects new data, and accepts it again after deletes', (t) => {
+test('a node whose memory is full rejects writes with memory-full, and accepts them again after deletes', (t) => {
   const fleet = new Fleet({ memoryBytes: 2 ** 23 });
   const { id, machine } = fleet.elect();
   const set = (at: number): Answer => fleet.answer(fleet.set(id, `k${at}`, 'x'.repeat(20_000)));

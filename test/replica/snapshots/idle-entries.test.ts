@@ -1,6 +1,7 @@
 /**
- * Tests how an idle cluster shrinks its log files after a burst of writes. The nodes run in the
- * simulator, on simulated disks and with its invariants checked.
+ * Tests how an idle cluster shrinks its log files after a burst of writes. The leader appends two
+ * no-op entries, which lets every node take two more snapshots and delete its old log. The nodes
+ * run in the simulator, on simulated disks and with its invariants checked.
  */
 import test from 'ava';
 import type { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
@@ -48,7 +49,7 @@ const lastIndexOf = ({ nodes }: World): number =>
 const excessOf = ({ nodes }: World): number[] => nodes.map((node) => node.storage.disk.excessBytes);
 
 for (const size of [1, 3]) {
-  test(`an idle cluster of ${size} deletes its old log with two entries, and then sleeps`, async (t) => {
+  test(`an idle cluster of ${size} appends two no-op entries, deletes its old log files, and then sleeps`, async (t) => {
     const world = await afterBurst({ size });
     const lastIndex = lastIndexOf(world);
     t.true(Math.min(...excessOf(world)) > 2 ** 18);
@@ -65,7 +66,7 @@ for (const size of [1, 3]) {
   });
 }
 
-test('a cluster with small files appends nothing after a further write', async (t) => {
+test('a cluster whose log files are already small appends no no-op entries after another write', async (t) => {
   const world = await afterBurst();
   await pass(world, shrinkMs);
   await write(world, 1);
@@ -76,7 +77,7 @@ test('a cluster with small files appends nothing after a further write', async (
   t.is(lastIndexOf(world), lastIndex);
 });
 
-test('an idle cluster keeps the log for a node that is down, and shrinks once it is back', async (t) => {
+test('an idle cluster keeps its log for a node that is down, and shrinks it once that node is back', async (t) => {
   const world = await afterBurst({ down: ['n3'] });
   const lastIndex = lastIndexOf(world);
 
@@ -90,7 +91,7 @@ test('an idle cluster keeps the log for a node that is down, and shrinks once it
   t.is(world.violation, undefined);
 });
 
-test('a power loss at any step of shrinking loses no write @slow', async (t) => {
+test('a power loss at any step of shrinking the log loses no write @slow', async (t) => {
   for (let changes = 1, hasFailed = true; hasFailed; changes += 2) {
     const world = await afterBurst({ size: 1 });
     const [node] = world.nodes;

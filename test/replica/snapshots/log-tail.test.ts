@@ -1,10 +1,13 @@
+/**
+ * Tests `tailOf()`, which lists the last entries of a node's log with a short description of each.
+ */
 import test from 'ava';
 import { tailOf } from '../../../src/replica/log-tail.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.js';
 import { saveSnapshot } from '../../../src/storage/storage.js';
 import { type Batch, type Command, del, payloadOf, register, set } from '../../protocol/batches.js';
 
-/** A log in term 3 with an entry for each list of batches. */
+/** Creates a log in term 3 with one entry for each list of batches. */
 function storageWith(entries: readonly (readonly Batch[])[]): Storage {
   const storage = openMemoryStorage(createMemory({}));
   for (const [place, batches] of entries.entries()) {
@@ -18,7 +21,7 @@ function storageWith(entries: readonly (readonly Batch[])[]): Storage {
 
 const atomic: Command = { kind: 'atomic', key: '' };
 
-test('each log entry is summarized in a few words', (t) => {
+test('tailOf() describes each kind of log entry in a few words', (t) => {
   const cases: readonly (readonly [Batch[], string])[] = [
     [[], 'new term'],
     [[], 'no-op'],
@@ -40,7 +43,7 @@ test('each log entry is summarized in a few words', (t) => {
   t.true(entries.every(({ term }) => term === 3));
 });
 
-test('only the last entries are listed, and none that were trimmed', (t) => {
+test('tailOf() lists only the requested number of entries, and none that were trimmed', (t) => {
   const storage = storageWith(Array.from({ length: 9 }, () => []));
 
   const last = tailOf(storage.log, 2);

@@ -1,4 +1,7 @@
-/** A node holds its keys once, and at most one whole snapshot, whatever it sends or loads. */
+/**
+ * Tests memory use during snapshot transfers: a node keeps one copy of its keys and at most one
+ * full snapshot, whether it sends or loads a snapshot.
+ */
 import test from 'ava';
 import { Fleet, type FleetNode } from '../fleet.js';
 
@@ -6,7 +9,9 @@ const entryBytesMax = 2 ** 16;
 const keys = 200;
 const dataBytes = keys * 40_000;
 
-/** A follower that has all keys, and has then missed so much that it needs a snapshot. */
+/**
+ * Creates a follower that had all keys, and then missed so many writes that it needs a snapshot.
+ */
 function lagging() {
   const fleet = new Fleet({
     logBytesMax: 32 * entryBytesMax,
@@ -36,7 +41,7 @@ function lagging() {
   return { fleet, leader, away, write, lag, agree };
 }
 
-test.serial('a follower loads a snapshot into the memory of its old keys', (t) => {
+test.serial('a follower that loads a snapshot reuses the memory of its old keys', (t) => {
   const { leader, away, agree } = lagging();
 
   agree();
@@ -46,43 +51,49 @@ test.serial('a follower loads a snapshot into the memory of its old keys', (t) =
   t.true(times < 1.4, `${times} times the data`);
 });
 
-test.serial('a follower loads in short turns, and what waits gets the new state', (t) => {
-  const { fleet, leader, away } = lagging();
-  const { flush } = away.replica;
-  // One turn in each round.
-  away.replica.flush = () => flush.call(away.replica) && false;
-  const inspection = away.replica.inspect();
-  inspection.next();
-  fleet.until(() => away.machine.isBusy);
+test.serial(
+  'a follower loads a snapshot over many loop iterations, and reads that wait for it see the new state',
+  (t) => {
+    const { fleet, leader, away } = lagging();
+    const { flush } = away.replica;
+    // Run only one loop iteration per round.
+    away.replica.flush = () => flush.call(away.replica) && false;
+    const inspection = away.replica.inspect();
+    inspection.next();
+    fleet.until(() => away.machine.isBusy);
 
-  const read = fleet.get(away.id, ['k0'], 'stale');
-  let turns = 0;
-  for (; away.machine.isBusy; turns += 1) {
-    t.false(fleet.answers.has(read) || inspection.next().done);
+    const read = fleet.get(away.id, ['k0'], 'stale');
+    let turns = 0;
+    for (; away.machine.isBusy; turns += 1) {
+      t.false(fleet.answers.has(read) || inspection.next().done);
+      fleet.round();
+    }
+
+    t.true(turns >= dataBytes / 2 ** 19, `${turns} turns`);
+    t.is(fleet.answer(read).values[0], `${keys}`.padEnd(40_000));
+    fleet.until(() => away.replica.lastApplied === leader.replica.lastApplied);
+    let step = inspection.next();
+    while (!step.done) step = inspection.next();
+    t.is(step.value.digest, leader.machine.digest());
+  },
+);
+
+test.serial(
+  'after repeated transfers, with or without writes, the leader and the follower each keep one full snapshot',
+  (t) => {
+    const { fleet, leader, away, write, lag, agree } = lagging();
+
+    // The leader's log fills up while its snapshot is being sent.
+    fleet.until(() => leader.raft.transfer !== undefined);
     fleet.round();
-  }
+    write(60);
+    agree();
+    lag();
+    agree();
 
-  t.true(turns >= dataBytes / 2 ** 19, `${turns} turns`);
-  t.is(fleet.answer(read).values[0], `${keys}`.padEnd(40_000));
-  fleet.until(() => away.replica.lastApplied === leader.replica.lastApplied);
-  let step = inspection.next();
-  while (!step.done) step = inspection.next();
-  t.is(step.value.digest, leader.machine.digest());
-});
-
-test.serial('nodes need space for one full snapshot, with or without writes in between', (t) => {
-  const { fleet, leader, away, write, lag, agree } = lagging();
-
-  // The log of the leader fills up while its snapshot is under way.
-  fleet.until(() => leader.raft.transfer !== undefined);
-  fleet.round();
-  write(60);
-  agree();
-  lag();
-  agree();
-
-  t.is(away.machine.digest(), leader.machine.digest());
-  for (const { memory } of [leader, away]) {
-    t.is(memory.snapshots.filter(({ byteLength }) => byteLength > dataBytes / 4).length, 1);
-  }
-});
+    t.is(away.machine.digest(), leader.machine.digest());
+    for (const { memory } of [leader, away]) {
+      t.is(memory.snapshots.filter(({ byteLength }) => byteLength > dataBytes / 4).length, 1);
+    }
+  },
+);

@@ -1,11 +1,15 @@
-/** Background work keeps to one budget while clients write, and goes at full speed otherwise. */
+/**
+ * Tests `Pace`, the token bucket that throttles background work such as saving and sending
+ * snapshots. While clients are writing, all such work shares one budget. Otherwise it runs at full
+ * speed.
+ */
 import test from 'ava';
 import { costOf, Pace } from '../../../src/replica/snapshots/pace.js';
 import { Fleet } from '../fleet.js';
 
 const kib = 2 ** 10;
 
-/** A node with ticks of 10 ms, which has committed an entry in each of them so far. */
+/** Creates the pace of a node with 10 ms ticks that has committed an entry in every tick so far. */
 function busyNode() {
   const now = { ticks: 0, commitIndex: 0 };
   const pace = new Pace(10);
@@ -20,7 +24,7 @@ function busyNode() {
   return { pace, pass };
 }
 
-test('the budget grows with time, but only while work waits, and only up to one turn', (t) => {
+test('the budget grows with time only while work is waiting, and is capped at 1 MiB', (t) => {
   const { pace, pass } = busyNode();
   t.is(pace.leftBytes, 0);
 
@@ -32,7 +36,7 @@ test('the budget grows with time, but only while work waits, and only up to one 
   t.is(pace.leftBytes, 0);
 });
 
-test('all kinds of work spend the same budget', (t) => {
+test('all kinds of background work draw on the same budget, each at its own cost', (t) => {
   const { pace, pass } = busyNode();
   pass(1);
 
@@ -47,7 +51,7 @@ test('all kinds of work spend the same budget', (t) => {
   t.is(pace.leftBytes, 300 * kib);
 });
 
-/** Reads so many pieces, and tells how far it is. */
+/** Simulates reading `count` pieces, and records its progress in `state`. */
 function* pieces(count: number, state = { read: 0, isClosed: false }) {
   try {
     for (; state.read < count; state.read += 1) yield;
@@ -57,7 +61,7 @@ function* pieces(count: number, state = { read: 0, isClosed: false }) {
   }
 }
 
-test('reading files back takes its time from the budget, however few the turns are', (t) => {
+test('the time it takes to read files back depends on the budget, not on the number of loop iterations', (t) => {
   const { pace, pass } = busyNode();
   const work = pace.run(pieces(400), costOf.reading);
 
@@ -70,7 +74,7 @@ test('reading files back takes its time from the budget, however few the turns a
   t.is(pace.leftBytes, 0, 'nothing is saved up after its end');
 });
 
-test('paced work that is given up closes its files', (t) => {
+test('aborting throttled work runs its cleanup', (t) => {
   const state = { read: 0, isClosed: false };
   const work = busyNode().pace.run(pieces(400, state), costOf.reading);
   work.next();
@@ -80,7 +84,7 @@ test('paced work that is given up closes its files', (t) => {
   t.deepEqual(state, { read: 0, isClosed: true });
 });
 
-test('a node without writes works at full speed', (t) => {
+test('a node that receives no writes does its background work at full speed', (t) => {
   const { pace, pass } = busyNode();
   pass(10, { entries: 0 });
 
@@ -89,7 +93,7 @@ test('a node without writes works at full speed', (t) => {
   t.deepEqual([pace.turnBytes, pace.hasSpare], [1_024 * kib, false]);
 });
 
-test('writes add so much that a snapshot is done before an eighth of the log has filled', (t) => {
+test('writes add enough budget for a snapshot to finish before they fill an eighth of the log', (t) => {
   const capacity = { bytes: 2 ** 28, entries: 2 ** 18 };
   const earnedBy = (snapshotBytes: number, entries: number, byteLength: number): number => {
     const { pace } = busyNode();
@@ -103,7 +107,7 @@ test('writes add so much that a snapshot is done before an eighth of the log has
   t.is(earnedBy(kib, 1, kib), 8 * kib, 'and the history stays short');
 });
 
-/** A fleet in which a follower needs a snapshot of 3 MiB or more. It is still cut off. */
+/** Creates a cluster with an isolated follower that needs a snapshot of at least 3 MiB. */
 function fleetWithLaggard(options = {}) {
   const fleet = new Fleet({ entryBytesMax: 2 ** 18, logBytesMax: 2 ** 22, ...options });
   const leader = fleet.elect();
@@ -135,7 +139,7 @@ test('a busy leader spreads a snapshot over many ticks, and an idle one sends it
     while (parts.length === 0) tick();
     let ticks = 0;
     for (; ticks < 100; ticks += 1) {
-      // Many messages go to and fro in one tick.
+      // Many round trips fit in one tick.
       for (let round = 0; round < 100; round += 1) fleet.round({ ticks: 0 });
       if (hasSnapshot()) break;
       tick();
@@ -147,7 +151,7 @@ test('a busy leader spreads a snapshot over many ticks, and an idle one sends it
   t.is(idle, 0);
 });
 
-test('a paced transfer finishes even if the writes stop in the middle of it @slow', (t) => {
+test('a throttled snapshot transfer finishes even if the writes stop in the middle of it @slow', (t) => {
   const { fleet, parts, write } = fleetWithLaggard();
   fleet.heal();
   fleet.until(() => {
@@ -160,7 +164,7 @@ test('a paced transfer finishes even if the writes stop in the middle of it @slo
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a part that found no space on its link is sent in the next tick @slow', (t) => {
+test("a snapshot part that does not fit in the link's buffer is retried at the next tick @slow", (t) => {
   const { fleet, leader, away, parts } = fleetWithLaggard();
   const link = leader.links.get(away.actor);
   const begin = link.begin.bind(link);
@@ -180,9 +184,9 @@ test('a part that found no space on its link is sent in the next tick @slow', (t
   t.true(parts.length > before);
 });
 
-test('a transfer begins as soon as a partial snapshot has been made whole @slow', (t) => {
+test('a transfer starts as soon as the leader has replaced its partial snapshot with a full one @slow', (t) => {
   const { fleet, leader, parts, write } = fleetWithLaggard({ partialBytesMin: 2 ** 16 });
-  // A busy leader needs many ticks for it.
+  // A busy leader needs many ticks to write the full snapshot.
   const tick = (): void => {
     write();
     fleet.round();

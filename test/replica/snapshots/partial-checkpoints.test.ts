@@ -1,4 +1,8 @@
-/** Nodes in memory, whose checkpoints leave the keys in the memory of the store. */
+/**
+ * Tests partial snapshots on nodes with in-memory storage. A partial snapshot does not copy the
+ * keys, but refers to their versions in the store's memory, which therefore cannot be freed until
+ * the next snapshot.
+ */
 import test from 'ava';
 import { openMemoryStorage } from '../../../src/storage/index.js';
 import { Fleet, type FleetNode, type FleetOptions } from '../fleet.js';
@@ -39,7 +43,7 @@ function digestsOf({ nodes }: Fleet): string[] {
   return [...new Set(nodes.map(({ machine }) => machine.digest()))];
 }
 
-test('nodes with partial snapshots that all stop at the same time recover every key', (t) => {
+test('nodes with partial snapshots recover every key after they all restart at the same time', (t) => {
   const { fleet } = written();
   const entries = fleet.nodes.map(({ machine }) => machine.entries());
   t.true(fleet.nodes.every(hasPartial));
@@ -56,7 +60,7 @@ test('nodes with partial snapshots that all stop at the same time recover every 
   t.is(digestsOf(fleet).length, 1);
 });
 
-test('a leader with a partial snapshot makes a whole one for a follower, without a write @slow', (t) => {
+test('a leader with a partial snapshot creates a full one for a lagging follower, without needing a new write @slow', (t) => {
   const { fleet, leader, write } = written();
   const away = fleet.nodes.find((node) => node !== leader) as FleetNode;
   fleet.isolate(away.id);
@@ -72,7 +76,7 @@ test('a leader with a partial snapshot makes a whole one for a follower, without
   t.true(fleet.nodes.every(hasPartial), 'afterwards they are partial again');
 });
 
-test('a short log does not delay the checkpoint that lets the history forget @slow', (t) => {
+test('a partial snapshot is renewed before the log reaches checkpointBytes, so that old versions can be freed @slow', (t) => {
   const { leader, write } = written({ logBytesMax: 2 ** 24, checkpointBytes: 2 ** 23 });
 
   write(2_200);
@@ -81,7 +85,7 @@ test('a short log does not delay the checkpoint that lets the history forget @sl
   t.true(leader.replica.gauges.logBytes <= 2 ** 22);
 });
 
-test('a full snapshot is written if there might be no space for its keys later', (t) => {
+test('a node saves full snapshots if a partial one might later be too large to convert to a full one', (t) => {
   const { fleet } = written({ snapshotBytesMax: 90_000 });
 
   t.false(fleet.nodes.some(hasPartial));

@@ -1,16 +1,20 @@
-/** A snapshot under way to members while the leader takes the next ones (§7). */
+/**
+ * Tests sending a snapshot to followers (§7) while the leader keeps writing and taking newer
+ * snapshots, and when the leader changes during a transfer. A "pitfall" is a numbered category of
+ * bugs in docs/internals/mutation-tests.md.
+ */
 import { soak, test } from '../../support/soak.js';
 import { Fleet } from '../fleet.js';
 
 const entryBytesMax = 4096;
-/** Some eight entries, and then the log has to be trimmed. */
+/** Limits under which the log must be trimmed after about eight entries. */
 const tiny = { entryBytesMax, logBytesMax: 16 * entryBytesMax, checkpointBytes: entryBytesMax };
 const value = 'v'.repeat(entryBytesMax / 2 - 1);
-/** A state of thirty parts of a snapshot. */
+/** Enough keys for a snapshot of 30 parts. */
 const keys = 60;
 /**
- * Rounds in which a snapshot arrives. It also has the changes of the last MiB, which is 256 parts,
- * and one part is sent in a round.
+ * The number of rounds that a transfer needs, at one part per round. The snapshot also contains the
+ * last 1 MiB of changes, which is 256 parts.
  */
 const transferRounds = 350;
 
@@ -33,7 +37,7 @@ function followersOf(fleet: Fleet): string[] {
   return fleet.nodes.filter((node) => node !== fleet.leader).map(({ id }) => id);
 }
 
-test('pitfall 26: a snapshot arrives, however many the leader takes meanwhile @slow', (t) => {
+test('pitfall 26: a snapshot transfer completes, however many newer snapshots the leader takes meanwhile @slow', (t) => {
   const { fleet, write } = busyFleet(3);
   const away = followersOf(fleet)[0] as string;
   fleet.isolate(away);
@@ -48,11 +52,11 @@ test('pitfall 26: a snapshot arrives, however many the leader takes meanwhile @s
     applied.push(fleet.node(away).replica.lastApplied);
   }
 
-  // The log is too short for it to come up with the leader, but each transfer gets it further.
+  // The log is too short for the follower to catch up, but each transfer advances it.
   for (const [at, index] of applied.slice(1).entries()) {
     t.true(index > (applied[at] as number), `${applied}`);
   }
-  // When the writes cease, it has all of it.
+  // Once the writes stop, the follower catches up completely.
   fleet.until(() => new Set(fleet.nodes.map(({ replica }) => replica.lastApplied)).size === 1);
   const digests = fleet.nodes.map(({ machine }) => machine.digest());
   t.is(new Set(digests).size, 1);
@@ -62,7 +66,7 @@ test('pitfall 26: a snapshot arrives, however many the leader takes meanwhile @s
   );
 });
 
-soak('pitfall 26: of two members that need snapshots each gets its own in turn', (t) => {
+soak('pitfall 26: two followers that need snapshots at overlapping times both receive one', (t) => {
   const { fleet, write } = busyFleet(5);
   const [first, second] = followersOf(fleet) as [string, string];
   fleet.isolate(first);
@@ -80,7 +84,7 @@ soak('pitfall 26: of two members that need snapshots each gets its own in turn',
   t.true(Math.min(...after) > 3 * keys, `${after}`);
 });
 
-test('nothing is kept for a member that is gone in the middle of a transfer', (t) => {
+test('the leader stops retaining a snapshot for a follower that becomes unreachable during the transfer', (t) => {
   const { fleet, write } = busyFleet(3);
   const [away, other] = followersOf(fleet) as [string, string];
   fleet.isolate(away);
@@ -119,7 +123,7 @@ function midTransfer() {
 
 const memoryOf = (node) => node.machine.records.memory.usedBytes;
 
-test('a follower drops the parts of a snapshot when their leader has a successor', (t) => {
+test('a follower discards a half-received snapshot and frees its memory when the leader changes', (t) => {
   const { fleet, leader, away, sinks, emptyBytes } = midTransfer();
   t.false(sinks[0].isAbandoned);
 
@@ -132,7 +136,7 @@ test('a follower drops the parts of a snapshot when their leader has a successor
   t.is(away.machine.digest(), fleet.leader.machine.digest());
 });
 
-test('a transfer goes on where it was if its leader is elected again', (t) => {
+test('a transfer resumes where it stopped if the same leader is reelected', (t) => {
   const { fleet, leader, away, sinks } = midTransfer();
   const term = leader.raft.currentTerm;
   fleet.crash(followersOf(fleet).find((id) => id !== away.id));

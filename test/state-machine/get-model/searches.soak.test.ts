@@ -1,4 +1,8 @@
-/** Spin checks the argument that a `get` is never stale. `get.pml` has the model and its limits. */
+/**
+ * Tests, with the Spin model checker, that a `get` served from shared memory is never stale or
+ * wrong. `get.pml` contains the model and its limits. To validate the model, each flaw disables one
+ * safeguard and must cause a violation, and each goal is a kind of read that must be reachable.
+ */
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +25,7 @@ const election = { ...write, ELECTIONS: 1 };
 const divergence = { ...election, DIVERGENCES: 1 };
 const keys = { ...write, KEYS: 1, MOVES: 1, RESTARTS: 1 };
 
-/** Everything at once has too many states. */
+/** Searching all combinations together would need too many states. */
 const searches: Record<string, Settings> = {
   'two writes, an election and a restart': { ...election, WRITES: 2, RESTARTS: 1 },
   'two elections, a restart and a diverged node': { ...divergence, ELECTIONS: 2, RESTARTS: 1 },
@@ -82,7 +86,7 @@ test.after.always(() => {
   if (directory !== undefined) rmSync(directory, { recursive: true });
 });
 
-/** Resolves to the directory of the verifier. It stores whole states, never only their hashes. */
+/** Compiles the verifier and resolves to its directory. It stores full states, not hashes. */
 async function compile(): Promise<string> {
   const cwd = mkdtempSync(join(tmpdir(), 'balsa-test-'));
   directory = cwd;
@@ -124,31 +128,31 @@ for (const [title, bounds] of Object.entries(searches)) {
   });
 }
 
-withSpin('Spin finds no stale read without the spare rules', async (t) => {
+withSpin('Spin finds no stale read when the redundant safeguards are disabled', async (t) => {
   const bounds = { ...divergence, PLAN: 'REUSE_SLOT' };
 
   t.is(await violationWith({ ...bounds, FLAW: 'NO_SPARE_RULES' }), undefined);
 });
 
 for (const [FLAW, bounds] of Object.entries(staleWith)) {
-  withSpin(`Spin finds a stale read with a flaw: ${inWords(FLAW)}`, async (t) => {
+  withSpin(`Spin finds a stale read when the model has this flaw: ${inWords(FLAW)}`, async (t) => {
     t.is(await violationWith({ ...bounds, FLAW }), '(present>=heardBefore)');
   });
 }
 
 for (const [FLAW, bounds] of Object.entries(wrongWith)) {
-  withSpin(`Spin finds a wrong value with a flaw: ${inWords(FLAW)}`, async (t) => {
+  withSpin(`Spin finds a wrong value when the model has this flaw: ${inWords(FLAW)}`, async (t) => {
     t.is(await violationWith({ ...bounds, FLAW }), '(value==present)');
   });
 }
 
 for (const [GOAL, bounds] of Object.entries(goals)) {
-  withSpin(`the model of get has a ${inWords(GOAL)} that succeeds`, async (t) => {
+  withSpin(`in the model of get, a ${inWords(GOAL)} can succeed`, async (t) => {
     t.regex(String(await violationWith({ ...bounds, GOAL })), RegExp(`goal==${numberOf(GOAL)}`));
   });
 }
 
-test('each flaw and each goal of the model of get has its search', (t) => {
+test('every flaw and goal that get.pml defines is covered by a search in this file', (t) => {
   const section = definitions.slice(definitions.indexOf('FLAW:'), definitions.indexOf('PLAN:'));
   const names = Array.from(section.matchAll(/^#define (\w+)/gm), ([, name]) => name);
 

@@ -1,4 +1,7 @@
-/** Keys with `ttlMs` in the state machine. */
+/**
+ * Tests how the state machine expires keys that have `ttlMs`. A run is the time from opening a
+ * cluster to closing it.
+ */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
@@ -17,7 +20,7 @@ function started(): StateMachine {
 }
 
 sized(
-  'a key expires exactly at its expiry time, across any leaders, runs and snapshots @slow',
+  'a key expires exactly at its expiry time, across leader changes, new runs and snapshots @slow',
   (t) => {
     const key = fc.constantFrom('a', 'b', 'c', 'd');
     const kind = fc.constantFrom('set', 'set', 'plain', 'add', 'delete', 'term', 'run', 'snapshot');
@@ -62,7 +65,7 @@ sized(
   },
 );
 
-test('a change of leader and a new run take no step for a key with a deadline', (t) => {
+test('a leader change or a new run does no per-key work for keys with a TTL', (t) => {
   const machine = started();
   apply(machine, 2, { commands: Array.from({ length: 5_000 }, (_, at) => setFor(`${at}`, 9_000)) });
 
@@ -74,7 +77,7 @@ test('a change of leader and a new run take no step for a key with a deadline', 
   t.is(machine.size, 5_000);
 });
 
-soak('a deadline costs at most 40 bytes, also if it is set again and again', (t) => {
+soak('a TTL costs at most 40 bytes per key, even if the key is set repeatedly', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const count = 100_000;
@@ -102,7 +105,7 @@ soak('a deadline costs at most 40 bytes, also if it is set again and again', (t)
   t.true(limited - plain <= 40 * count, `${(limited - plain) / count} bytes`);
 });
 
-test('a key of data format 2 gets its whole time once more, and never again', (t) => {
+test('the TTL of a key from data format 2 restarts once after the upgrade, and never again', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [setFor('k', 100)], timeMs: 1_000 });
 
@@ -115,7 +118,7 @@ test('a key of data format 2 gets its whole time once more, and never again', (t
   t.is(machine.leases.size, 0);
 });
 
-test('an idempotent write is not reapplied after a start with a wall clock that is years ahead', (t) => {
+test('a retried write is still deduplicated after a restart with a wall clock that is years ahead', (t) => {
   const machine = started();
   apply(machine, 2, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const add = { kind: 'increment', key: 'paid', value: 1 } as const;

@@ -1,4 +1,7 @@
-/** Leases end by the time that leaders have written into the log, and by no clock. */
+/**
+ * Tests that the state machine expires leases according to the timestamps that leaders write to the
+ * log, and never by a node's own clock.
+ */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Prng } from '../../../src/base/prng.js';
@@ -23,13 +26,13 @@ const lease = (ttlMs: number, owner = ''): Command => {
 };
 const under = (key: string, leaseId: number): Command => set(key, 1, [-1, leaseId, 0]);
 
-/** Time passes by a batch without commands, as a leader writes it when a lease ends. */
+/** Advances time with an empty batch, as a leader does when a lease is due. Returns the keys. */
 function pass(machine: StateMachine, index: number, timeMs: number, term = 1): string[] {
   applyEach(machine, { index, term }, { commands: [], timeMs });
   return [...machine.entries().keys()];
 }
 
-test('the keys of a lease go together, in one revision, in the order of their bytes', (t) => {
+test('when a lease expires, its keys are deleted in a single revision, in byte order', (t) => {
   const machine = new StateMachine();
   const commands = [lease(100), under('b', 1), under('é', 1), under('a', 1), set('stays', 1)];
   apply(machine, 1, { commands, timeMs: 1000 });
@@ -46,7 +49,7 @@ test('the keys of a lease go together, in one revision, in the order of their by
   );
 });
 
-test('a key that is set again has the time of the last set, and none without one', (t) => {
+test('setting a key again replaces its TTL, and setting it without a TTL removes the TTL', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100), forMs('b', 100), forMs('c', 100)], timeMs: 0 });
   apply(machine, 2, { commands: [forMs('a', 100), set('b', 2)], timeMs: 50 });
@@ -57,7 +60,7 @@ test('a key that is set again has the time of the last set, and none without one
 });
 
 for (const power of [31, 32]) {
-  test(`the time of a key is that of its last set, also after 2^${power} leases`, (t) => {
+  test(`a key expires according to its last set, even after 2^${power} leases have been granted`, (t) => {
     const machine = new StateMachine();
     apply(machine, 1, { commands: [lease(1000), under('first', 1)], timeMs: 0 });
     machine.leases.lastLeaseId = 2 ** power - 3;
@@ -72,7 +75,7 @@ for (const power of [31, 32]) {
   });
 }
 
-test('a clock that is behind extends nothing, and one that jumps expires nothing early', (t) => {
+test('a timestamp that goes backwards neither extends a TTL nor expires a key early', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
 
@@ -82,7 +85,7 @@ test('a clock that is behind extends nothing, and one that jumps expires nothing
   t.deepEqual(pass(machine, 4, 1100), []);
 });
 
-test('after an election each lease has its whole time again, however long that took', (t) => {
+test('after an election, every lease gets its full TTL again, however long the election took', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
 
@@ -91,7 +94,7 @@ test('after an election each lease has its whole time again, however long that t
   t.deepEqual(pass(machine, 4, 5100, 2), []);
 });
 
-test('a lease of a thread has no end until somebody else renews it', (t) => {
+test("a thread's lease does not expire, until an explicit renewal starts its TTL", (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [lease(100, 'run 7 1'), under('a', 1)], timeMs: 0 });
   t.deepEqual(pass(machine, 2, 1e9), ['a']);
@@ -103,26 +106,29 @@ test('a lease of a thread has no end until somebody else renews it', (t) => {
   t.like(apply(machine, 6, { commands: [under('a', 1)] }), [{ outcome: 'lease-ended' }]);
 });
 
-soak('each of thousands of leases expires on time, on a restored replica as well', (t) => {
-  const prng = new Prng('leases');
-  const times = Array.from({ length: 5000 }, () => prng.int(1, 1000));
-  const machine = new StateMachine();
-  apply(machine, 1, { commands: times.map((ttlMs, at) => forMs(`k${at}`, ttlMs)), timeMs: 0 });
-  const heir = new StateMachine();
-  restore(heir, snapshotOf(machine));
+soak(
+  'each of 5,000 leases expires on time, including on a replica restored from a snapshot',
+  (t) => {
+    const prng = new Prng('leases');
+    const times = Array.from({ length: 5000 }, () => prng.int(1, 1000));
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: times.map((ttlMs, at) => forMs(`k${at}`, ttlMs)), timeMs: 0 });
+    const heir = new StateMachine();
+    restore(heir, snapshotOf(machine));
 
-  for (let timeMs = 0; timeMs <= 1000; timeMs += 50) {
-    const read = (one: StateMachine): Answer[] => {
-      pass(one, timeMs + 2, timeMs);
-      return ask(one, 1, get('k0'), get('k1'));
-    };
-    t.deepEqual(read(heir), read(machine));
-    t.is(machine.size, times.filter((ttlMs) => ttlMs > timeMs).length);
-    t.is(heir.digest(), machine.digest());
-  }
-});
+    for (let timeMs = 0; timeMs <= 1000; timeMs += 50) {
+      const read = (one: StateMachine): Answer[] => {
+        pass(one, timeMs + 2, timeMs);
+        return ask(one, 1, get('k0'), get('k1'));
+      };
+      t.deepEqual(read(heir), read(machine));
+      t.is(machine.size, times.filter((ttlMs) => ttlMs > timeMs).length);
+      t.is(heir.digest(), machine.digest());
+    }
+  },
+);
 
-soak('a key that is set for a day, again and again, needs the memory of one lease', (t) => {
+soak('repeatedly replacing a lease with a one-day TTL uses only the memory of one lease', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const used = (): number => {
@@ -142,7 +148,7 @@ soak('a key that is set for a day, again and again, needs the memory of one leas
   t.is(leases.nextExpiryMs, 86_600_000);
 });
 
-test('a session expires by the same clock as leases, and its retries are not applied', (t) => {
+test('a session expires by the same clock as leases, and a retry after that gets session-expired', (t) => {
   const machine = new StateMachine({ sessionTtlMs: 100 });
   apply(machine, 1, { commands: [{ kind: 'register', key: 'worker' }], timeMs: 0 });
   const write = { clientId: 1, firstSerial: 1, commands: [set('k', 1)] };

@@ -1,4 +1,7 @@
-/** Locks in the state machine. */
+/**
+ * Tests the state machine's locks: wait queues, fencing tokens, and what happens in a new run
+ * (after the cluster is closed and reopened).
+ */
 import fc from 'fast-check';
 import { localLeaseState } from '../../../src/protocol/lease-update.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
@@ -22,54 +25,57 @@ interface Place {
   readonly token: number;
 }
 
-sized('lock wait queues match a plain list, and each new holder is notified once @slow', (t) => {
-  const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
-  const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
-  const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
-    const machine = new StateMachine();
-    let places: Place[] = [];
-    const told = new Set<number>();
-    machine.onLockUpdate = ({ token }, state) => {
-      if (state !== localLeaseState.held) return;
-      t.false(told.has(token));
-      told.add(token);
-    };
-    const lineOf = (name: string): Place[] => places.filter((place) => place.name === name);
-    for (const [at, [kind, name, owner, number]] of steps.entries()) {
-      const ticket = number + 1;
-      const own = places.find((place) => place.owner === owner && place.ticket === ticket);
-      const run = (command: Command) => apply(machine, at + 1, { commands: [command] })[0];
-      if (kind === 'lock') {
-        const { revision = 0, result } = run(lock(name, owner, ticket)) ?? {};
-        if (own === undefined) places.push({ name, owner, ticket, token: revision });
-        t.like(result, { token: own?.token ?? revision });
-        if (own === undefined && lineOf(name).length === 1) told.add(revision);
-      } else if (kind === 'release') {
-        run({ kind: 'release', key: owner, args: [ticket] });
-        places = places.filter((place) => place !== own);
-      } else if (kind === 'break') {
-        run({ kind: 'breakLock', key: name, args: [0] });
-        places = places.filter((place) => place !== lineOf(name)[0]);
-      } else if (kind === 'leave') {
-        run({ kind: 'leave', key: owner });
-        places = places.filter((place) => place.owner !== owner);
-      } else restore(machine, snapshotOf(machine));
-      const holders = ['a', 'b'].flatMap((one) => lineOf(one).slice(0, 1));
-      const rows = holders.map(({ name, token }) => [name, token, lineOf(name).length - 1]);
-      t.deepEqual([...machine.leases.locks.page(0, Infinity).rows].sort(), rows);
-      t.true(holders.every(({ token }) => told.has(token)));
-      t.like(machine.leases.countsOf(owner), {
-        localIdCount: places.filter((place) => place.owner === owner).length,
-        held: holders.filter((place) => place.owner === owner).length,
-      });
-      t.is(machine.leases.size, places.length);
-    }
-  });
+sized(
+  'under random operations, lock wait queues match a plain list, and each new holder is notified once @slow',
+  (t) => {
+    const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
+    const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
+    const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
+      const machine = new StateMachine();
+      let places: Place[] = [];
+      const told = new Set<number>();
+      machine.onLockUpdate = ({ token }, state) => {
+        if (state !== localLeaseState.held) return;
+        t.false(told.has(token));
+        told.add(token);
+      };
+      const lineOf = (name: string): Place[] => places.filter((place) => place.name === name);
+      for (const [at, [kind, name, owner, number]] of steps.entries()) {
+        const ticket = number + 1;
+        const own = places.find((place) => place.owner === owner && place.ticket === ticket);
+        const run = (command: Command) => apply(machine, at + 1, { commands: [command] })[0];
+        if (kind === 'lock') {
+          const { revision = 0, result } = run(lock(name, owner, ticket)) ?? {};
+          if (own === undefined) places.push({ name, owner, ticket, token: revision });
+          t.like(result, { token: own?.token ?? revision });
+          if (own === undefined && lineOf(name).length === 1) told.add(revision);
+        } else if (kind === 'release') {
+          run({ kind: 'release', key: owner, args: [ticket] });
+          places = places.filter((place) => place !== own);
+        } else if (kind === 'break') {
+          run({ kind: 'breakLock', key: name, args: [0] });
+          places = places.filter((place) => place !== lineOf(name)[0]);
+        } else if (kind === 'leave') {
+          run({ kind: 'leave', key: owner });
+          places = places.filter((place) => place.owner !== owner);
+        } else restore(machine, snapshotOf(machine));
+        const holders = ['a', 'b'].flatMap((one) => lineOf(one).slice(0, 1));
+        const rows = holders.map(({ name, token }) => [name, token, lineOf(name).length - 1]);
+        t.deepEqual([...machine.leases.locks.page(0, Infinity).rows].sort(), rows);
+        t.true(holders.every(({ token }) => told.has(token)));
+        t.like(machine.leases.countsOf(owner), {
+          localIdCount: places.filter((place) => place.owner === owner).length,
+          held: holders.filter((place) => place.owner === owner).length,
+        });
+        t.is(machine.leases.size, places.length);
+      }
+    });
 
-  fc.assert(property, { numRuns: trials(2, 100) });
-});
+    fc.assert(property, { numRuns: trials(2, 100) });
+  },
+);
 
-test('a token is above that of a lock that data format 2 kept in a key', (t) => {
+test('a fencing token is higher than that of a lock that data format 2 stored as a key', (t) => {
   const machine = new StateMachine();
   const [old] = apply(machine, 1, { commands: [set('report/1', null)] });
 

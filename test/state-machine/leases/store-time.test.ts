@@ -1,4 +1,8 @@
-/** The three times of a store, while runs begin and the calendar jumps. */
+/**
+ * Tests the store's three clocks (for TTLs, for sessions, and the wall clock) when the system's
+ * wall clock jumps and when a new run starts. A run is the time from opening a cluster to closing
+ * it.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { StoreTime } from '../../../src/state-machine/store-time.js';
@@ -6,7 +10,7 @@ import { StoreTime } from '../../../src/state-machine/store-time.js';
 const dayMs = 86_400_000;
 const epochMs = 20_000 * dayMs;
 
-/** A store that has run from 1,000 to 2,000 ms after its machine was switched on. */
+/** Returns the clocks of a store that has run from 1,000 to 2,000 ms after the computer booted. */
 function running(): StoreTime {
   const time = new StoreTime();
   time.beginRun({ run: 'first', clockMs: 1_000, offsetMs: epochMs });
@@ -14,7 +18,7 @@ function running(): StoreTime {
   return time;
 }
 
-/** How far deadlines, sessions and the calendar move by a deed. */
+/** Returns how far `deed` advances the TTL clock, the session clock and the wall clock. */
 function movesOf(time: StoreTime, deed: () => void): number[] {
   const read = (): number[] => [time.nowMs, time.sessionMs, time.wallClockMs];
   const before = read();
@@ -22,7 +26,7 @@ function movesOf(time: StoreTime, deed: () => void): number[] {
   return read().map((ms, at) => ms - (before[at] ?? 0));
 }
 
-test('a correction moves only the wall clock, and is not counted again by the next run', (t) => {
+test('a wall-clock correction moves only the wall clock, and is not counted again by the next run', (t) => {
   const time = running();
   const offsetMs = epochMs + dayMs;
 
@@ -37,7 +41,7 @@ test('a correction moves only the wall clock, and is not counted again by the ne
   );
 });
 
-test('sessions count only as much of a pause as the machine was switched on', (t) => {
+test("between runs, the session clock advances only by the time that the computer's uptime confirms", (t) => {
   for (const [clockMs, provenMs] of [
     [2_700, 700],
     [300, 300],
@@ -78,7 +82,7 @@ test('after the wall clock is set back a little, time runs at half speed until i
   t.is(time.wallClockMs, epochMs - 400 + 3_000);
 });
 
-test('no time ever goes back, and a snapshot has all that decides it', (t) => {
+test('none of the three clocks ever goes backwards, and a copy restored from a snapshot advances identically', (t) => {
   const ms = fc.integer({ min: 0, max: 3 * dayMs });
   const deeds = fc.array(fc.tuple(fc.constantFrom('batch', 'jump', 'run'), ms, ms));
   const property = fc.property(deeds, (all) => {

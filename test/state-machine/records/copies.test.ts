@@ -1,11 +1,13 @@
-/** The quick ways into the memory of a store and out of it. */
+/**
+ * Tests the optimized routines that copy values into a store's memory, into a snapshot, and back.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { apply, ask, del, get, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
 
-test('bytes that look like a NaN keep every bit, in the store and in its snapshot', (t) => {
+test('bytes that look like a signaling NaN are copied exactly, both into the store and into a snapshot', (t) => {
   const machine = new StateMachine();
   const signalling = [1, 2, 3, 4, 5, 6, 0xf0, 0x7f];
   const values = Array.from({ length: 400 }, (_, length) => {
@@ -21,7 +23,7 @@ test('bytes that look like a NaN keep every bit, in the store and in its snapsho
   t.deepEqual(copy.entries(), expected);
 });
 
-test('the bytes after a value in the log are not in the snapshot', (t) => {
+test('the log bytes that follow a value do not leak into the snapshot', (t) => {
   const commands = Array.from({ length: 16 }, (_, at) => set('k'.repeat(at), 'v'.repeat(at)));
   const [together, apart] = [new StateMachine(), new StateMachine()];
 
@@ -39,7 +41,7 @@ for (const partBytes of [1_000, 4_097, 10_007, 2 ** 22]) {
     apply(machine, 1, { commands: keys.map((key) => set(key, valueFor(key))) });
     const copies = [new StateMachine(), new StateMachine()];
     const plain = snapshotOf(machine);
-    // Changes follow the keys in a snapshot. They name keys that may not be in the table yet.
+    // In a snapshot, changes follow the keys, and may refer to keys that are not in the table yet.
     machine.records.history.held = machine.revision;
     const changes = [set('last', 1), del('last'), ...keys.slice(0, 50).map((key) => set(key, 2))];
     apply(machine, 2, { commands: [...changes, ...keys.map((key) => set(key, valueFor(key)))] });

@@ -1,4 +1,7 @@
-/** Values of one length use the memory that values of another length have left. */
+/**
+ * Tests defragmentation of the store's memory, which moves values so that the space freed by values
+ * of one size can be reused for another size.
+ */
 import { Prng } from '../../../src/base/prng.js';
 import { viewOf } from '../../../src/protocol/bytes.js';
 import { bytesOf } from '../../../src/protocol/snapshot-format.js';
@@ -35,7 +38,7 @@ function filled(args?: number[]) {
   return { machine, memory, write, pages: machine.records.memory };
 }
 
-/** Leaves a tenth of the keys, and lets the memory grow. The next `tidy` moves their values. */
+/** Deletes 90% of the keys and grows the memory, so that the next `tidy()` moves the rest. */
 function withGaps(args?: number[]) {
   const store = filled(args);
   store.write(keys.filter((_, at) => at % 10 !== 0).map(del));
@@ -44,35 +47,41 @@ function withGaps(args?: number[]) {
   return store;
 }
 
-soak('values that all get longer, in any order, take little more than their memory', (t) => {
-  const { machine, write, pages } = filled();
+soak(
+  'when all values grow in random order, memory use stays below 1.35 times the data size',
+  (t) => {
+    const { machine, write, pages } = filled();
 
-  write(new Prng(1).shuffle([...keys]).map((key) => set(key, valueFor(key, 4_400))));
+    write(new Prng(1).shuffle([...keys]).map((key) => set(key, valueFor(key, 4_400))));
 
-  const times = (pages.touchedCount * pageBytes) / machine.byteLength;
-  t.true(times < 1.35, `${times} times the data`);
-  t.deepEqual(machine.entries(), new Map(keys.toSorted().map((k) => [k, valueFor(k, 4_400)])));
-});
+    const times = (pages.touchedCount * pageBytes) / machine.byteLength;
+    t.true(times < 1.35, `${times} times the data`);
+    t.deepEqual(machine.entries(), new Map(keys.toSorted().map((k) => [k, valueFor(k, 4_400)])));
+  },
+);
 
-soak('a move changes nothing that can be seen, and a partial snapshot survives it', (t) => {
-  const { machine, memory, pages } = withGaps([-1, 0, 60_000]);
-  const [before, usedBytes] = [snapshotOf(machine), pages.usedBytes];
-  const partial = Buffer.from(bytesOf(machine.partialSnapshot()));
+soak(
+  'defragmentation frees memory without changing the state or invalidating a partial snapshot',
+  (t) => {
+    const { machine, memory, pages } = withGaps([-1, 0, 60_000]);
+    const [before, usedBytes] = [snapshotOf(machine), pages.usedBytes];
+    const partial = Buffer.from(bytesOf(machine.partialSnapshot()));
 
-  while (machine.tidy());
+    while (machine.tidy());
 
-  t.true(pages.usedBytes < usedBytes / 2);
-  t.true(machine.nextExpiryMs < Infinity, 'the keys have deadlines');
-  t.true(Buffer.from(snapshotOf(machine)).equals(before));
-  const pieces = Array.from(wholeSnapshotOf(partial, memory), (piece) => Buffer.from(piece));
-  t.true(Buffer.concat(pieces).equals(before));
-});
+    t.true(pages.usedBytes < usedBytes / 2);
+    t.true(machine.nextExpiryMs < Infinity, 'the keys have deadlines');
+    t.true(Buffer.from(snapshotOf(machine)).equals(before));
+    const pieces = Array.from(wholeSnapshotOf(partial, memory), (piece) => Buffer.from(piece));
+    t.true(Buffer.concat(pieces).equals(before));
+  },
+);
 
-test('a reader that is copying a value detects that the value has moved @slow', (t) => {
+test('a reader gets the right value even if defragmentation moves it in the middle of the read @slow', (t) => {
   const { machine, memory, write } = withGaps();
   const reader = new StoreReader([memory]);
   const bytes = Buffer.from('key1990');
-  // The reader has found the version when it asks whether its buffer is long enough.
+  // The reader checks its buffer's size after it has located the value, so interrupt it there.
   let buffer = reader.bytes;
   let hasMoved = false;
   Object.defineProperty(reader, 'bytes', {
@@ -95,25 +104,28 @@ test('a reader that is copying a value detects that the value has moved @slow', 
   t.is(decodeValue(reader.bytes, 0, length), valueFor('key1990', 4_000));
 });
 
-soak('values of changing lengths, with deletes, stay whole and near their size', (t) => {
-  const { machine, write, pages } = filled();
-  const prng = new Prng(2);
-  const model = new Map(keys.map((key) => [key, valueFor(key, 4_000)]));
-  let peakBytes = machine.byteLength;
+soak(
+  'with changing value sizes and deletes, values stay intact and memory stays below 1.5 times the peak data size',
+  (t) => {
+    const { machine, write, pages } = filled();
+    const prng = new Prng(2);
+    const model = new Map(keys.map((key) => [key, valueFor(key, 4_000)]));
+    let peakBytes = machine.byteLength;
 
-  for (let round = 0; round < 30; round += 1) {
-    const length = prng.int(2_000, 6_000);
-    const commands = prng.shuffle([...keys]).flatMap((key) => {
-      if (prng.chance(0.2)) return [];
-      if (prng.chance(0.1)) return model.delete(key) ? [del(key)] : [];
-      model.set(key, valueFor(key, length));
-      return [set(key, model.get(key))];
-    });
-    write(commands);
-    peakBytes = Math.max(peakBytes, machine.byteLength);
-  }
+    for (let round = 0; round < 30; round += 1) {
+      const length = prng.int(2_000, 6_000);
+      const commands = prng.shuffle([...keys]).flatMap((key) => {
+        if (prng.chance(0.2)) return [];
+        if (prng.chance(0.1)) return model.delete(key) ? [del(key)] : [];
+        model.set(key, valueFor(key, length));
+        return [set(key, model.get(key))];
+      });
+      write(commands);
+      peakBytes = Math.max(peakBytes, machine.byteLength);
+    }
 
-  t.deepEqual(new Map([...machine.entries()].sort()), new Map([...model].sort()));
-  const times = (pages.touchedCount * pageBytes) / peakBytes;
-  t.true(times < 1.5, `${times} times the data`);
-});
+    t.deepEqual(new Map([...machine.entries()].sort()), new Map([...model].sort()));
+    const times = (pages.touchedCount * pageBytes) / peakBytes;
+    t.true(times < 1.5, `${times} times the data`);
+  },
+);

@@ -1,11 +1,14 @@
-/** How long the past can be read. */
+/**
+ * Tests how long the store keeps old revisions. A pin keeps a revision unconditionally, while a
+ * hold keeps it only up to `historyBytesMax`.
+ */
 import test from 'ava';
 import { History } from '../../../src/state-machine/keys/history.js';
 import { TextRecords } from '../text-records.js';
 
 const mebi = 2 ** 20;
 
-/** Writes so many bytes of changes to a key, and lets the history move on. */
+/** Writes `byteLength` bytes of changes to one key, and trims the history after each. */
 function write(texts: TextRecords, byteLength: number): void {
   for (let left = byteLength; left > 0; left -= mebi / 16) {
     texts.set('busy', 'v'.repeat(mebi / 16));
@@ -13,7 +16,7 @@ function write(texts: TextRecords, byteLength: number): void {
   }
 }
 
-test('a pinned revision can be read until it is let go, whatever is written meanwhile @slow', (t) => {
+test('a pinned revision stays readable until it is unpinned, however much is written meanwhile @slow', (t) => {
   const texts = new TextRecords();
   const { history } = texts.records;
   texts.set('k', 'old');
@@ -36,7 +39,7 @@ test('a pinned revision can be read until it is let go, whatever is written mean
   t.true(texts.memory.count * 2 ** 16 < 10 * mebi, `${texts.memory.count} pages`);
 });
 
-test('a hold keeps its revision up to the limit, and its end frees the history', (t) => {
+test('a held revision stays readable up to historyBytesMax, and releasing the hold shrinks the history', (t) => {
   const texts = new TextRecords();
   const { history } = texts.records;
   history.limits = { historyBytes: mebi, historyBytesMax: 8 * mebi };
@@ -58,7 +61,7 @@ test('a hold keeps its revision up to the limit, and its end frees the history',
   t.true(history.byteLength <= mebi);
 });
 
-test('a hold keeps one revision that is larger than the limit', (t) => {
+test('a hold keeps a single revision even if it is larger than historyBytesMax', (t) => {
   const history = new History(1);
   history.limits = { historyBytes: 0, historyBytesMax: 1_000 };
   history.held = 1;
@@ -70,7 +73,7 @@ test('a hold keeps one revision that is larger than the limit', (t) => {
   t.is(history.keyOf(4_001), 4_000);
 });
 
-test('a delete counts the value that the history keeps for it', (t) => {
+test('a deleted value counts toward the size of the history', (t) => {
   const texts = new TextRecords();
   texts.set('k', 'v'.repeat(mebi));
   texts.compact();
@@ -80,7 +83,7 @@ test('a delete counts the value that the history keeps for it', (t) => {
   t.true(texts.records.history.byteLength > mebi);
 });
 
-test('a compaction forgets all changes up to its revision, and none after it', (t) => {
+test('compaction discards all changes up to its revision, and none after it', (t) => {
   const texts = new TextRecords();
   for (const value of ['1', '2', '3', '4']) texts.set('k', value);
   texts.set('other', 'x');
@@ -96,7 +99,7 @@ test('a compaction forgets all changes up to its revision, and none after it', (
   );
 });
 
-test('changes are found by their revision, of which one may have several', (t) => {
+test('after() and before() locate changes by revision, even if a revision has several changes', (t) => {
   const history = new History(1);
   for (const revision of [2, 3, 3, 3, 7]) history.add(revision, 10 * revision, 0, 0, 36);
 
@@ -116,7 +119,7 @@ test('changes are found by their revision, of which one may have several', (t) =
   );
 });
 
-test('a large revision is forgotten a bounded piece at a time', (t) => {
+test('a large revision is discarded a limited number of changes at a time', (t) => {
   const history = new History(1);
   for (let change = 0; change < 25; change += 1) history.add(2, change, 0, 0, 36);
   history.add(3, 0, 0, 0, 36);

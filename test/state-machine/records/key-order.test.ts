@@ -1,16 +1,21 @@
-/** The order of keys, whose blocks skip the bytes that their keys share. */
+/**
+ * Tests the sorted index of keys, which is divided into blocks that skip the prefix that their keys
+ * share.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { byBytes } from '../model.js';
 import { TextRecords } from '../text-records.js';
 
-/** Beginnings that end at every offset of a word, and one that is longer than a block skips. */
+/**
+ * Prefixes that end at every offset within a word, and one that is too long for a block to skip.
+ */
 const beginnings = ['', 'a', 'ab', 'ab\0', 'user:', 'user:17/orders/', 'é', 'x'.repeat(1_030)];
 const letters = ['\0', '0', '1', '9', '\x7f', 'é'];
 
 for (const seed of [1, 2, 3]) {
-  test(`keys with shared beginnings stay in order while blocks split and join (seed ${seed})`, (t) => {
+  test(`keys with common prefixes stay sorted while index blocks split and merge (seed ${seed})`, (t) => {
     const prng = new Prng(seed);
     const texts = new TextRecords();
     const { records } = texts;
@@ -18,7 +23,7 @@ for (const seed of [1, 2, 3]) {
     const draw = (beginning: string): string =>
       beginning + Array.from({ length: prng.int(0, 6) }, () => prng.pick(letters)).join('');
 
-    // Each round brings another beginning, so blocks share less than they did.
+    // Each round adds another prefix, which shortens the prefix that a block's keys share.
     for (const beginning of prng.shuffle([...beginnings])) {
       const added = Array.from({ length: 900 }, () => draw(beginning));
       for (const key of prng.int(0, 3) === 0 ? added.sort(byBytes) : added) {

@@ -1,4 +1,4 @@
-/** Long answers come in parts, so that no read holds up a node. */
+/** Tests that long range reads are split into pages, so that no single read blocks a node. */
 import { codecs } from '../../../src/api/codec.js';
 import { entriesOf } from '../../../src/client/batches/responses.js';
 import { commandFlag } from '../../../src/protocol/command.js';
@@ -11,7 +11,7 @@ const everything = { key: '', end: undefined };
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const nameOf = (at: number): string => `key${String(at).padStart(6, '0')}`;
 
-/** A store in which only every thousandth of 50,000 keys is left. */
+/** Returns a store in which only every 300th of 15,000 keys remains. */
 function sparseStore(): StateMachine {
   const machine = new StateMachine();
   apply(machine, 1, { commands: range(15_000).map((at) => set(nameOf(at), at)) });
@@ -21,7 +21,7 @@ function sparseStore(): StateMachine {
 }
 
 for (const isReverse of [false, true]) {
-  test(`keys are found behind many that are gone, ${isReverse ? 'backwards' : 'forwards'}`, (t) => {
+  test(`a range read finds every key among many deleted ones, ${isReverse ? 'backwards' : 'forwards'}`, (t) => {
     const machine = sparseStore();
     const left = range(50).map((at) => nameOf(300 * at));
 
@@ -35,7 +35,7 @@ for (const isReverse of [false, true]) {
   });
 }
 
-soak('keys are counted in parts of 20,000', (t) => {
+soak('counting keys returns at most 20,000 per page', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: range(50_000).map((at) => set(nameOf(at), at)) });
   const flags = commandFlag.isCount;
@@ -58,7 +58,7 @@ soak('keys are counted in parts of 20,000', (t) => {
   t.deepEqual(counts, [20_000, 20_000, 10_000]);
 });
 
-test('a page has 256 KiB and a value more at most', (t) => {
+test('a page holds at most 256 KiB plus one value', (t) => {
   const machine = new StateMachine();
   for (const at of range(10)) {
     apply(machine, at + 1, { commands: [set(nameOf(at), 'v'.repeat(100_000))] });
@@ -67,6 +67,6 @@ test('a page has 256 KiB and a value more at most', (t) => {
   const [page] = ask(machine, 10, { ...everything, kind: 'page', args: [1e9, 0] });
 
   t.is(page?.outcome, 'done');
-  // The last entry says only where the next page begins.
+  // The last entry only marks where the next page starts.
   t.is(entriesOf(page?.result as Buffer, codecs.balsa).length, 3 + 1);
 });

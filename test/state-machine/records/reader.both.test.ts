@@ -1,4 +1,10 @@
-/** Reads without messages: of the memory of a leader, while it changes. */
+/**
+ * Tests `StoreReader`, which reads keys directly from the leader's shared memory while the leader
+ * keeps writing. If it cannot guarantee a correct result, it reports 'unreadable' or 'outdated',
+ * and the client must read another way. Each node publishes the highest term that it has promised,
+ * so that a reader can tell whether the leader may have been replaced. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
+ */
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -65,7 +71,7 @@ function copy(reader: StoreReader, key: string): unknown {
   return length === isAbsent ? undefined : decodeValue(reader.bytes, 0, length);
 }
 
-test('keys are copied as they were at the beginning, whatever is written in between', (t) => {
+test('after begin(), copy() returns each key as it was at that time, despite later writes', (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -83,7 +89,7 @@ test('keys are copied as they were at the beginning, whatever is written in betw
   );
 });
 
-test('a copy does not count if its revision is forgotten, or its node has started again', (t) => {
+test('copy() is outdated if its revision was compacted or its node has restarted', (t) => {
   const nodes = threeNodes();
   const [{ machine, memory }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -98,7 +104,7 @@ test('a copy does not count if its revision is forgotten, or its node has starte
   t.is(copy(reader, 'k'), 'outdated');
 });
 
-/** Runs `act`, and lets another thread's step come after each of its atomic loads, by number. */
+/** Runs `act`, and calls `step` after each of its atomic loads to simulate another thread. */
 function interleaved<T>(act: () => T, step: (loads: number) => void): T {
   const { load } = Atomics;
   let loads = 0;
@@ -118,7 +124,7 @@ function interleaved<T>(act: () => T, step: (loads: number) => void): T {
   }
 }
 
-test('a forgotten revision stays forgotten for a copy during which its node starts again', (t) => {
+test('copy() of a compacted revision is outdated, even if the node restarts at any point during the copy', (t) => {
   const copies = [];
 
   for (let at = 1, hasRestarted = true; hasRestarted; at += 1) {
@@ -142,7 +148,7 @@ test('a forgotten revision stays forgotten for a copy during which its node star
   t.deepEqual(new Set(copies), new Set(['outdated']));
 });
 
-test('a copy at any step of the installation of a snapshot is right, or does not count', (t) => {
+test('copy() at any step of a snapshot install returns either the right value or outdated', (t) => {
   const nodes = threeNodes();
   const [{ machine }, { machine: successor }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -162,7 +168,7 @@ test('a copy at any step of the installation of a snapshot is right, or does not
   t.deepEqual(new Set(copies), new Set([1, 'outdated']));
 });
 
-test('history is readable from the oldest revision that a node would serve up to the present', (t) => {
+test('past revisions are readable from the last compaction up to the current revision', (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -171,14 +177,14 @@ test('history is readable from the oldest revision that a node would serve up to
   apply(machine, 1, { commands: [set('k', 2), del('k'), set('k', 4)] });
   t.deepEqual(readAll(), [undefined, 2, undefined, 4, no, no]);
 
-  // The versions stay in memory for a snapshot. Readers are refused all the same.
+  // The versions stay in memory for a snapshot, but readers still cannot read them.
   machine.records.history.pin(machine, 1);
   apply(machine, 2, { commands: [{ kind: 'compact', key: '', args: [3] }] });
 
   t.deepEqual(readAll(), [no, no, undefined, 4, no, no]);
 });
 
-test('a past behind very many versions of its key has to be asked for', (t) => {
+test('a past revision is unreadable if very many newer versions of the key precede it', (t) => {
   const nodes = threeNodes();
   const reader = new StoreReader(memoriesOf(nodes));
 
@@ -188,27 +194,30 @@ test('a past behind very many versions of its key has to be asked for', (t) => {
   t.is(read(reader, 'k', 10_002), 10_000);
 });
 
-soak('a reader finds what the leader has applied, whatever has grown since', (t) => {
-  const nodes = threeNodes();
-  const [{ machine }] = nodes;
-  const reader = new StoreReader(memoriesOf(nodes));
-  t.is(read(reader, 'key1'), undefined);
+soak(
+  'a reader sees everything that the leader has applied, even as the memory and tables grow',
+  (t) => {
+    const nodes = threeNodes();
+    const [{ machine }] = nodes;
+    const reader = new StoreReader(memoriesOf(nodes));
+    t.is(read(reader, 'key1'), undefined);
 
-  for (let index = 1; index <= 100; index += 1) {
-    const at = 1000 * index;
-    const commands = Array.from({ length: 1000 }, (_, i) => set(`key${at + i}`, `${at + i}`));
-    apply(machine, index, { commands });
-    t.is(read(reader, `key${at + 7}`), `${at + 7}`);
-  }
-  apply(machine, 101, { commands: [del('key1000'), set('large', 'v'.repeat(500_000))] });
+    for (let index = 1; index <= 100; index += 1) {
+      const at = 1000 * index;
+      const commands = Array.from({ length: 1000 }, (_, i) => set(`key${at + i}`, `${at + i}`));
+      apply(machine, index, { commands });
+      t.is(read(reader, `key${at + 7}`), `${at + 7}`);
+    }
+    apply(machine, 101, { commands: [del('key1000'), set('large', 'v'.repeat(500_000))] });
 
-  t.is(read(reader, 'key1000'), undefined);
-  t.is(read(reader, 'key1001'), '1001');
-  t.is(String(read(reader, 'large')).length, 500_000);
-  t.is(reader.newestRevision, machine.revision);
-});
+    t.is(read(reader, 'key1000'), undefined);
+    t.is(read(reader, 'key1001'), '1001');
+    t.is(String(read(reader, 'large')).length, 500_000);
+    t.is(reader.newestRevision, machine.revision);
+  },
+);
 
-test('a reader finds its revision behind a version in memory that has grown since', (t) => {
+test('a read returns the value at its own revision if the key is overwritten and memory grows mid-read', (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -217,7 +226,7 @@ test('a reader finds its revision behind a version in memory that has grown sinc
   const view = viewOf(bytes);
   const long = 'v'.repeat(500_000);
   let looks = 0;
-  // The reader looks at the key once for its hash, and then when it has found it.
+  // The reader reads the key once to hash it, and again once it has found the key's record.
   view.getInt32 = (...place) => {
     looks += 1;
     if (looks === 2) apply(machine, 2, { commands: [set('large', long), set('key1', long)] });
@@ -230,7 +239,7 @@ test('a reader finds its revision behind a version in memory that has grown sinc
   t.is(read(reader, 'key1'), long);
 });
 
-test('a value that is longer than a reader copies has to be asked for', (t) => {
+test("a value that exceeds the reader's size limit is unreadable", (t) => {
   const nodes = threeNodes();
   const reader = new StoreReader(memoriesOf(nodes));
 
@@ -242,7 +251,7 @@ test('a value that is longer than a reader copies has to be asked for', (t) => {
   t.is(read(reader, 'small'), 1);
 });
 
-test('a leader is read as long as a majority has promised its term to nobody else', (t) => {
+test("a leader's memory is readable only until a majority of nodes has moved to a later term", (t) => {
   const nodes = threeNodes();
   const [leader, other, third] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -262,7 +271,7 @@ test('a leader is read as long as a majority has promised its term to nobody els
   t.is(read(reader, 'k'), 'unreadable');
 });
 
-test('a reader that began with three nodes does not take two of five for a majority', (t) => {
+test('after the cluster grows from three to five nodes, a reader does not treat two nodes as a majority', (t) => {
   const nodes = threeNodes();
   const [leader, , third] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -276,7 +285,7 @@ test('a reader that began with three nodes does not take two of five for a major
   t.is(read(reader, 'k'), 'unreadable');
 });
 
-test('a reader counts the voters of the leader: both lists of them, and no learner (§6)', (t) => {
+test('a reader requires a majority of both the old and the new voters, and ignores learners (§6)', (t) => {
   const cases: [SlotConfiguration, votedAgain: number[], string][] = [
     [{ voters: [0, 1, 2, 3, 4] }, [1, 2], 'old'],
     [{ voters: [0, 1, 2, 3, 4] }, [2, 3, 4], 'unreadable'],
@@ -299,7 +308,7 @@ test('a reader counts the voters of the leader: both lists of them, and no learn
   }
 });
 
-test('a leader is not read while it has a member that the reader cannot see', (t) => {
+test('a leader is unreadable while it has a member whose memory the reader cannot see', (t) => {
   for (const slot of [3, 15, 16, 32, -1]) {
     const nodes = threeNodes();
     const [{ machine }] = nodes;
@@ -312,7 +321,7 @@ test('a leader is not read while it has a member that the reader cannot see', (t
   }
 });
 
-test('a leader is not read while another node is ahead: somebody may have read there', (t) => {
+test('a leader is unreadable while another node has applied more, because a client may have read from that node', (t) => {
   const nodes = threeNodes();
   const [leader, other] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -328,7 +337,7 @@ test('a leader is not read while another node is ahead: somebody may have read t
   t.is(read(reader, 'k'), 'new');
 });
 
-test('terms and revisions near 2^31 and 2^32 are read like any other (pitfall 44)', (t) => {
+test('terms and revisions near 2^31, 2^32 and 2^40 are read correctly (pitfall 44)', (t) => {
   const bytes = Buffer.from('k');
   const k = { bytes, view: viewOf(bytes) };
   for (const start of [2 ** 31 - 3, 2 ** 32 - 3, 2 ** 40]) {
@@ -352,7 +361,7 @@ test('terms and revisions near 2^31 and 2^32 are read like any other (pitfall 44
   }
 });
 
-test('a promise outlives its node, and is never taken back', (t) => {
+test("a node's promised term survives a restart, and never decreases", (t) => {
   const nodes = threeNodes();
   const [leader, other, third] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -368,7 +377,7 @@ test('a promise outlives its node, and is never taken back', (t) => {
   t.is(read(reader, 'k'), 'unreadable');
 });
 
-test('the memory of a node that starts again is not read until it leads', (t) => {
+test("a restarted node's memory is unreadable until it is the leader again", (t) => {
   const nodes = threeNodes();
   const [leader] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -384,7 +393,7 @@ test('the memory of a node that starts again is not read until it leads', (t) =>
   t.is(read(reader, 'k'), 'after');
 });
 
-test('the newest revision stays the newest when the only node that has applied it starts again', (t) => {
+test('newestRevision does not decrease when the only node that has applied it restarts', (t) => {
   const nodes = threeNodes();
   const [leader] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -396,8 +405,8 @@ test('the newest revision stays the newest when the only node that has applied i
   t.is(reader.newestRevision, revision);
 });
 
-// This needs a thread: only there can a read meet a write half done.
-test('readers see no torn value and nothing old, whatever is written meanwhile @slow', async (t) => {
+// This test needs a real thread, so that a read can overlap a write in progress.
+test('a reader in another thread never sees a torn or stale value during concurrent writes @slow', async (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const progress = new SharedArrayBuffer(8);

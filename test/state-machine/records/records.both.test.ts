@@ -1,4 +1,7 @@
-/** Keys with their versions: the hash table, the order of the keys, and their memory. */
+/**
+ * Tests `Records`, which stores keys and their versions in shared memory: its hash table, key order
+ * and reuse of memory.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -12,7 +15,7 @@ const keys = fc.oneof(
   fc.nat({ max: 300 }).map((number) => `key${number}`),
   fc.string({ maxLength: 20, unit: 'binary' }),
 );
-/** Lengths around the borders of size classes, of word copies, and of pages of their own. */
+/** Lengths near the limits for size classes, word-wise copying and dedicated pages. */
 const values = fc
   .oneof(
     fc.nat({ max: 40 }),
@@ -36,7 +39,7 @@ const values = fc
   .chain((length) => fc.nat({ max: 25 }).map((at) => String.fromCharCode(97 + at).repeat(length)));
 
 sized(
-  'records hold what a Map held after each revision, whatever is done in which order @slow',
+  'after random sets, deletes and compactions, every retained revision matches a plain Map @slow',
   (t) => {
     const step = fc.record({
       kind: fc.constantFrom('set', 'set', 'set', 'set', 'delete', 'delete', 'forget', 'compact'),
@@ -74,7 +77,7 @@ sized(
   },
 );
 
-test('keys that differ in one bit, in their length or in their last byte are different keys', (t) => {
+test('keys that differ only in one bit, their length or their last byte are distinct', (t) => {
   const records = new TextRecords();
   const names = ['', '\0', '\0\0', '\0\0\0\0', 'aaaa', 'aaaaa', 'aaaab', 'baaaa', 'aaab', 'key1'];
   for (const name of names) records.set(name, `<${name}>`);
@@ -89,7 +92,7 @@ test('keys that differ in one bit, in their length or in their last byte are dif
   );
 });
 
-test('keys with the same hash are found, and stay when the other one goes', (t) => {
+test('deleting a key does not affect another key with the same hash', (t) => {
   const records = new TextRecords();
   // Found by trying two million keys.
   const [one, other] = ['key24829', 'key1800070'] as const;
@@ -103,11 +106,11 @@ test('keys with the same hash are found, and stay when the other one goes', (t) 
 });
 
 soak(
-  '100,000 keys are found while the table grows, and half of them after the others are gone',
+  'of 100,000 keys that grow the table, the remaining half are found after the others are deleted',
   (t) => {
     const records = new TextRecords();
     const count = 100_000;
-    // Neighbours come at different times.
+    // Insert the keys out of order.
     for (let i = 0; i < count; i += 1) records.set(`key${(i * 7919) % count}`, `${i}`);
     for (let i = 0; i < count; i += 2) assert(records.delete(`key${(i * 7919) % count}`));
     records.compact();
@@ -122,7 +125,7 @@ soak(
   },
 );
 
-test('new records take the places between those that are left', (t) => {
+test('new keys reuse the gaps that deleted keys leave in memory', (t) => {
   const texts = new TextRecords();
   const set = (key: string): void => texts.set(key, 'v'.repeat(100));
   for (let i = 0; i < 20_000; i += 1) set(`key${i}`);
@@ -136,7 +139,7 @@ test('new records take the places between those that are left', (t) => {
   t.true(texts.memory.count <= full + 10, `${full} pages became ${texts.memory.count}`);
 });
 
-test('writing the same keys again and again needs memory for 1 MiB of history, and no more @slow', (t) => {
+test('overwriting the same keys repeatedly does not grow the memory once the history is full @slow', (t) => {
   const records = new TextRecords();
   const write = (count: number): void => {
     for (let i = 0; i < count; i += 1) {
@@ -153,7 +156,7 @@ test('writing the same keys again and again needs memory for 1 MiB of history, a
   t.true(count * 2 ** 16 < 2 ** 23, `${count} pages`);
 });
 
-test('the memory of records that are gone is used by records of any other length @slow', (t) => {
+test('memory freed by values of one size is reused for values of any other size @slow', (t) => {
   const records = new TextRecords();
   // Each length that was ever used may keep a page: those of keys, values and tables.
   const spare = 16;

@@ -1,4 +1,7 @@
-/** Records of any length lie apart, waste little, and leave their memory to others. */
+/**
+ * Tests the slab allocator for the store's shared memory: allocations never overlap, waste little
+ * space, and can be reused after they are freed.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { Pages, reserveStoreMemory, unitBytes } from '../../../src/state-machine/memory/memory.js';
@@ -11,7 +14,7 @@ function create(): { pages: Pages; slab: Slab } {
 
 for (const kibibytes of [1, 2, 4, 8, 16, 20, 32, 64, 128, 256, 512]) {
   const times = kibibytes <= 2 ? 1.1 : kibibytes <= 64 ? 1.15 : 1.3;
-  test(`values of ${kibibytes} KiB take less than ${times} times their length`, (t) => {
+  test(`values of ${kibibytes} KiB use less than ${times} times their size in memory`, (t) => {
     const { pages, slab } = create();
     const byteLength = kibibytes * 1_024 + 32;
     const count = Math.floor(2 ** 25 / byteLength);
@@ -22,7 +25,7 @@ for (const kibibytes of [1, 2, 4, 8, 16, 20, 32, 64, 128, 256, 512]) {
   });
 }
 
-test('records that come and go never overlap, and all pages are one run at the end', (t) => {
+test('random allocations never overlap, and clear() returns all pages as one contiguous range', (t) => {
   const { pages, slab } = create();
   const prng = new Prng(1);
   const live: (readonly [start: number, end: number])[] = [];
@@ -43,7 +46,7 @@ test('records that come and go never overlap, and all pages are one run at the e
   t.is(pages.take(257), 1);
 });
 
-test('the memory of many small records is used again for large ones', (t) => {
+test('memory freed by many small allocations is reused for large ones', (t) => {
   const { pages, slab } = create();
   const small = Array.from({ length: 100_000 }, () => slab.allocate(128));
   const { byteLength } = pages.shared;
@@ -54,6 +57,6 @@ test('the memory of many small records is used again for large ones', (t) => {
   t.is(pages.shared.byteLength, byteLength);
 });
 
-test('an allocation in full memory fails with an error code', (t) => {
+test('an allocation that does not fit throws RAFT_OVERLOADED', (t) => {
   t.throws(() => create().slab.allocate(2 ** 28), { code: 'RAFT_OVERLOADED' });
 });

@@ -1,4 +1,7 @@
-/** A named session that has to make room for others still refuses its repeats. */
+/**
+ * Tests that retries are still deduplicated after a named session has been evicted to make space
+ * for others. The store remembers the highest serial number of each evicted name.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { bytesOf } from '../../../src/protocol/snapshot-format.js';
@@ -39,7 +42,7 @@ class Shop {
   }
 }
 
-test('an evicted session rejects the serial numbers it has seen, however often it is evicted', (t) => {
+test('an evicted session does not reapply a serial number that it has seen, however often it is evicted', (t) => {
   const shop = new Shop();
   shop.write('ann', 5);
 
@@ -52,7 +55,7 @@ test('an evicted session rejects the serial numbers it has seen, however often i
   t.is(shop.paid, 2);
 });
 
-test('the commands of an atomic write do not use up the next numbers', (t) => {
+test('an atomic write with several commands uses up only one serial number of an evicted session', (t) => {
   const shop = new Shop();
   shop.write('ann', 1, [{ kind: 'atomic', key: '' }, pay, { ...pay, key: 'other' }]);
   shop.fill('others');
@@ -60,7 +63,7 @@ test('the commands of an atomic write do not use up the next numbers', (t) => {
   t.is(shop.write('ann', 2), 'ok');
 });
 
-test('a name is forgotten sessionTtlMs after its last use, and not before', (t) => {
+test('an evicted name is forgotten sessionTtlMs after its last use, and not before', (t) => {
   const shop = new Shop();
   shop.write('ann');
   shop.write('bob');
@@ -74,7 +77,7 @@ test('a name is forgotten sessionTtlMs after its last use, and not before', (t) 
   t.is(shop.paid, 3);
 });
 
-test('a full session table rejects new names, serves known ones, and empties over time', (t) => {
+test('when the table of evicted names is full, new names are rejected and known ones are served, until entries expire', (t) => {
   const shop = new Shop({ evictedNamesMax: 3 });
   for (const name of 'abcde') shop.write(name);
   const full = snapshotOf(shop.machine).length;
@@ -89,7 +92,7 @@ test('a full session table rejects new names, serves known ones, and empties ove
   t.is(shop.write('new'), 'ok');
 });
 
-test('a snapshot has the evicted names of its moment @slow', (t) => {
+test('a snapshot contains the evicted names as they were when it started @slow', (t) => {
   const shop = new Shop();
   for (let order = 0; order < 3_000; order += 1) shop.write(`order ${order}`);
   const digest = shop.machine.digest();
@@ -104,7 +107,7 @@ test('a snapshot has the evicted names of its moment @slow', (t) => {
   t.is(heir.write('order 7', 2), 'ok');
 });
 
-test('a log of data format 2 gives the state that it gave then', (t) => {
+test('in a log in data format 2, a retry after eviction is applied again, as in that release', (t) => {
   const shop = new Shop();
   shop.write('ann', 1, [pay], {});
   shop.fill('others');
@@ -114,7 +117,7 @@ test('a log of data format 2 gives the state that it gave then', (t) => {
   t.is(shop.paid, 2);
 });
 
-test('the table is a map from names to their numbers @slow', (t) => {
+test('under random adds and takes, EvictedNames behaves like a map from names to their highest serial numbers @slow', (t) => {
   const step = fc.record({ name: fc.nat(5_000), serial: fc.nat(9), isTaken: fc.boolean() });
   const property = fc.property(fc.array(step, { minLength: 3_000, maxLength: 6_000 }), (steps) => {
     const table = new EvictedNames();
@@ -131,7 +134,7 @@ test('the table is a map from names to their numbers @slow', (t) => {
   t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 5 }));
 });
 
-test('the hash of a name is the stored one', (t) => {
+test('the hash of a name matches the recorded value, because snapshots store it', (t) => {
   const table = new EvictedNames();
 
   table.add('order 1', { serial: 2, usedAtMs: 3 });

@@ -1,4 +1,8 @@
-/** The bytes of the answers that sessions keep, under the present rules. Without `own`, a client is of 0.5.0. */
+/**
+ * Tests the limits on the responses that sessions cache for retries: 4 MiB per session and 64 MiB
+ * in total. Above a limit, a batch is deferred, which means that it is not applied and the client
+ * must send it again. A client that does not call `own()` behaves like one from 0.5.0.
+ */
 import test from 'ava';
 import { copyOf } from '../../../src/protocol/bytes.js';
 import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
@@ -11,14 +15,14 @@ import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { clock, payloadOf, set } from '../../protocol/batches.js';
 
 const mebi = 2 ** 20;
-/** Each of these fails, and gets a little less than half a MiB. */
+/** Commands that fail and return the stored value, which is just under 0.5 MiB. */
 const failing = (count: number) => Array(count).fill({ kind: 'delete', key: 'long', args: [0] });
 const adding = [{ kind: 'increment', key: 'sum', value: 1 }];
 
 class Nodes {
   machine = new StateMachine();
   nowMs = 0;
-  /** Of the last answer. */
+  /** The number of outcomes in the last response. */
   outcomes = 0;
   #index = 0;
 
@@ -28,12 +32,12 @@ class Nodes {
     for (const key of names) this.#apply({ commands: [{ kind: 'register', key, args: [] }] });
   }
 
-  /** The first outcome. A client with `isOld` understands no deferral. */
+  /** Sends a batch and returns its first outcome. An `isOld` client does not support deferral. */
   send(clientId, firstSerial, commands, { lowestSerial = 1, isOld = false } = {}): string {
     return this.#apply({ clientId, firstSerial, lowestSerial, commands }, !isOld);
   }
 
-  /** A command without a session. */
+  /** Applies a command without a session. */
   do(command): void {
     this.#apply({ commands: [command] });
   }
@@ -44,7 +48,7 @@ class Nodes {
     this.do({ kind: 'register', key: '', value, args: [clientId] });
   }
 
-  /** Goes on with a machine that has read a snapshot. */
+  /** Replaces the state machine with one that is restored from its snapshot. */
   restore(): void {
     const [snapshot, next] = [this.machine.snapshot(), new StateMachine()];
     const reader = next.restore();
@@ -70,7 +74,7 @@ class Nodes {
   }
 }
 
-test('above 4 MiB all batches of a session are deferred, until it has confirmed the deferrals', (t) => {
+test('once a session caches over 4 MiB, its batches are deferred until it has acknowledged every deferral', (t) => {
   const nodes = new Nodes(['', '']);
   t.is(nodes.send(1, 1, failing(8)), 'mismatch');
   t.is(nodes.send(1, 9, failing(1)), 'mismatch');
@@ -86,7 +90,7 @@ test('above 4 MiB all batches of a session are deferred, until it has confirmed 
   t.is(nodes.machine.entries().get('sum'), 2);
 });
 
-test('neither a client nor a log of an earlier release gets a deferral', (t) => {
+test('batches are never deferred for a client or a log from an earlier release', (t) => {
   for (const [rules, isOld] of [
     [currentRules, true],
     [5, false],
@@ -98,7 +102,7 @@ test('neither a client nor a log of an earlier release gets a deferral', (t) => 
   }
 });
 
-test('above 64 MiB in total, only long responses are deferred, and only a silent client loses any @slow', (t) => {
+test('above 64 MiB in total, only large responses are deferred, and only long-silent clients lose cached ones @slow', (t) => {
   const nodes = new Nodes(Array(8).fill(''));
   nodes.send(7, 1, adding);
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
@@ -118,7 +122,7 @@ test('above 64 MiB in total, only long responses are deferred, and only a silent
   t.is(nodes.machine.entries().get('sum'), 3);
 });
 
-test('clients that die in a burst leave space for the responses of others, up to 128 MiB @slow', (t) => {
+test('when many clients leave responses unacknowledged, others are still served until the total reaches 128 MiB @slow', (t) => {
   const nodes = new Nodes(Array(23).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
 
@@ -130,7 +134,7 @@ test('clients that die in a burst leave space for the responses of others, up to
   t.is(nodes.send(23, 1, failing(1)), 'mismatch');
 });
 
-test('a silent client keeps its responses if those of other clients make up the 64 MiB @slow', (t) => {
+test('a silent client keeps its cached responses if it is other clients that push the total over 64 MiB @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   nodes.send(1, 1, failing(26));
   nodes.nowMs = 3_600_000;
@@ -150,7 +154,7 @@ test('an empty batch acknowledges responses, which frees space for other clients
 });
 
 for (const name of ['', 'import']) {
-  test(`a session that cannot be deferred loses only its own oldest responses (name: '${name}') @slow`, (t) => {
+  test(`a session that does not support deferral loses only its own oldest responses (name: '${name}') @slow`, (t) => {
     const nodes = new Nodes([name && 'other', name]);
     const old = { isOld: true, lowestSerial: 0 };
     nodes.send(1, 1, adding, old);
@@ -164,7 +168,7 @@ for (const name of ['', 'import']) {
   });
 }
 
-test('a session that loses its responses keeps its deferrals, so no later batch overtakes them', (t) => {
+test('a session that drops its cached responses remembers its deferrals, so no later batch overtakes them', (t) => {
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
   const writer = new ResponseWriter();
   for (const [at, code] of [outcome.done, outcome.deferred].entries()) {
@@ -179,7 +183,7 @@ test('a session that loses its responses keeps its deferrals, so no later batch 
   t.like(session, { floor: 2, isDeferred: true, oldestIndex: Infinity });
 });
 
-test('a crowded session gets as many calls done as fit, and nothing overtakes the rest @slow', (t) => {
+test('above the total limit, a batch is applied only as far as its responses fit, and later batches are deferred @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
   nodes.own('run 1 1', 6);
@@ -200,15 +204,19 @@ test('a crowded session gets as many calls done as fit, and nothing overtakes th
 const peer = '@0123456789abcdef';
 
 for (const [end, command, left] of [
-  ['the end of a thread', { kind: 'leave', key: 'run 1 1' }, [1, 2, 4]],
-  ['the end of a process', { kind: 'leave', key: peer }, [1, 2, 3]],
-  ['a process that may still live', { kind: 'leave', key: peer, args: [1] }, [1, 2, 3, 4]],
-  ['another leader', clock('run'), [1, 2, 3, 4]],
+  ['a thread exits', { kind: 'leave', key: 'run 1 1' }, [1, 2, 4]],
+  ['a process exits', { kind: 'leave', key: peer }, [1, 2, 3]],
+  [
+    'a process leaves but may still be alive',
+    { kind: 'leave', key: peer, args: [1] },
+    [1, 2, 3, 4],
+  ],
+  ['a leader change', clock('run'), [1, 2, 3, 4]],
   ['a restart', clock('next'), [1, 2, 4]],
-  ['a restore', { kind: 'skip', key: '', args: [0, 1] }, [1]],
+  ['a restore from a backup', { kind: 'skip', key: '', args: [0, 1] }, [1]],
   ['a restore by 0.5.0', { kind: 'skip', key: '', args: [0] }, [1, 2, 3, 4]],
 ]) {
-  test(`after ${end}, just those sessions stay that may be used, and no repeat is done`, (t) => {
+  test(`after ${end}, only the sessions that can still be used remain, and no retry is applied twice`, (t) => {
     const nodes = new Nodes(['name', '']);
     for (const owner of ['run 1 1', peer]) nodes.own(owner);
     const answered = () => [1, 2, 3, 4].filter((id) => nodes.send(id, 1, adding) === 'ok');

@@ -1,3 +1,7 @@
+/**
+ * Tests client sessions, which cache responses by serial number so that a retried write is applied
+ * only once, and the table that expires and evicts sessions.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
@@ -9,7 +13,7 @@ import type { StoreLimits } from '../../../src/state-machine/settings.js';
 const windowMax = 8;
 const answer = Uint8Array.of(1);
 
-test('a response is kept until its client has it, whatever batches arrive in whatever order', (t) => {
+test('a response stays cached until it is acknowledged or leaves the serial window, in any order of batches', (t) => {
   const step = fc.record({
     firstSerial: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2_000 })),
     count: fc.oneof(fc.nat({ max: 6 }), fc.nat({ max: 70 })),
@@ -34,7 +38,7 @@ test('a response is kept until its client has it, whatever batches arrive in wha
   t.notThrows(() => fc.assert(property, { numRuns: 1_500 }));
 });
 
-test('a batch longer than the window does not push itself out', (t) => {
+test('a batch with more commands than the serial window does not evict its own response', (t) => {
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
 
   session.open({ firstSerial: 1, count: 100, lowestSerial: 0 }, windowMax);
@@ -55,7 +59,7 @@ test('only one response is kept for a client that has no other call in flight', 
 
 const batch = { firstSerial: 1, count: 1, lowestSerial: 0 };
 
-/** A table with this many sessions, which have no names. */
+/** Creates a table with the given number of unnamed sessions. */
 function tableOf(sessions: number, limits: Partial<StoreLimits>): SessionTable {
   const table = new SessionTable({ serialWindowMax: windowMax, ...limits });
   for (let left = sessions; left > 0; left -= 1) table.register('', 0);
@@ -65,7 +69,7 @@ function tableOf(sessions: number, limits: Partial<StoreLimits>): SessionTable {
 const idsOf = (table: SessionTable): number[] =>
   Array.from(table.snapshot, ({ clientId }) => clientId);
 
-test('the least recently used session goes first, in the order of the log', (t) => {
+test('a full session table evicts the least recently used session', (t) => {
   const table = tableOf(3, { sessionsMax: 3 });
   for (const clientId of [1, 3, 1]) table.open(clientId, batch, 0);
 
@@ -78,7 +82,7 @@ test('the least recently used session goes first, in the order of the log', (t) 
   t.is(table.size, 3);
 });
 
-test('an id is never given twice, even after its session is gone', (t) => {
+test('a client id is never reused, even after its session was evicted', (t) => {
   const table = tableOf(0, { sessionsMax: 1 });
 
   const ids = [0, 0, 0].map(() => table.register('', 0).clientId);
@@ -87,7 +91,7 @@ test('an id is never given twice, even after its session is gone', (t) => {
   t.is(table.size, 1);
 });
 
-test('whoever registers with a name again continues its session, and nobody else does', (t) => {
+test('registering the same name again resumes its session, while other names get new sessions', (t) => {
   const table = tableOf(0, {});
   const first = table.register('worker', 0);
   table.open(first.clientId, { firstSerial: 1, count: 3, lowestSerial: 0 }, 0);
@@ -99,7 +103,7 @@ test('whoever registers with a name again continues its session, and nobody else
   t.not(table.register('', 0).clientId, table.register('', 0).clientId);
 });
 
-test('a session expires after its TTL without a batch, and its name becomes available again', (t) => {
+test('a session expires after sessionTtlMs without a batch, and its name then gets a new session', (t) => {
   const table = tableOf(0, { sessionTtlMs: 100 });
   table.register('idle', 0);
   const busy = table.register('busy', 0);
@@ -111,7 +115,7 @@ test('a session expires after its TTL without a batch, and its name becomes avai
   t.is(table.open(busy.clientId, batch, 291), undefined);
 });
 
-test('a session that is found by its name in its last moment lives on', (t) => {
+test('registering a name just before its session expires renews the session', (t) => {
   const table = tableOf(0, { sessionTtlMs: 100 });
   const { clientId } = table.register('worker', 0);
 
@@ -120,7 +124,7 @@ test('a session that is found by its name in its last moment lives on', (t) => {
   t.truthy(table.open(clientId, batch, 150));
 });
 
-test('a full table does not forget the session that is asked for by its name', (t) => {
+test("registering a known name in a full table does not evict that name's session", (t) => {
   const table = tableOf(0, { sessionsMax: 2 });
   for (const name of ['worker', 'other']) table.register(name, 0);
 
@@ -129,7 +133,7 @@ test('a full table does not forget the session that is asked for by its name', (
   t.deepEqual(idsOf(table), [2, 1]);
 });
 
-test('under earlier rules, more than 64 MiB of responses evicts the least recently used sessions', (t) => {
+test('in older data formats, more than 64 MiB of cached responses evicts the least recently used sessions', (t) => {
   const table = tableOf(3, {});
   const large = new Uint8Array(2 ** 24);
   const write = (clientId: number, firstSerial: number): void => {
@@ -146,7 +150,7 @@ test('under earlier rules, more than 64 MiB of responses evicts the least recent
   t.deepEqual(idsOf(table), [3, 1]);
 });
 
-test('clients without a name push out no session that has one @slow', (t) => {
+test('unnamed sessions never evict a named session @slow', (t) => {
   const table = tableOf(0, { sessionsMax: 2 });
   const { clientId } = table.register('worker', 0);
   for (let count = 0; count < 10; count += 1) {

@@ -1,4 +1,7 @@
-/** One process at a time has a directory, whatever became of the one before. */
+/**
+ * Tests the lock that lets only one process at a time use a data directory, with real processes
+ * that are paused, killed or run in containers.
+ */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs, { readdirSync, writeFileSync } from 'node:fs';
@@ -16,12 +19,12 @@ const locked = { code: 'RAFT_STORAGE_LOCKED' };
 
 interface Holder {
   readonly child: ChildProcess;
-  /** `held`, or why not. */
+  /** What the process printed: `held`, or an error code. */
   readonly said: string;
   readonly kill: () => Promise<unknown>;
 }
 
-/** Another process that takes a directory; `command` is what it is started by. */
+/** Starts a process that tries to lock the directory. `command` is a wrapper, such as `unshare`. */
 async function hold(
   t: ExecutionContext,
   directory: string,
@@ -32,7 +35,7 @@ async function hold(
   t.teardown(() => child.kill('SIGKILL'));
   const said = String((await once(child.stdout, 'data'))[0]).trim();
   const kill = (): Promise<unknown> => {
-    // Its output is closed once whatever it started has ended, too.
+    // The 'close' event waits until any processes that the child started have exited too.
     const ended = once(child, 'close');
     child.kill('SIGKILL');
     return ended;
@@ -41,7 +44,7 @@ async function hold(
 }
 
 test.serial(
-  'a directory is held until its process is killed, also while that stands still @slow',
+  'a directory stays locked while its process runs or is paused, and is free once the process is killed @slow',
   async (t) => {
     const directory = directoryOf(t);
     for (let round = 0; round < 3; round += 1) {
@@ -62,7 +65,7 @@ test.serial(
   },
 );
 
-test.serial('exactly one of many concurrent contenders acquires the directory', async (t) => {
+test.serial('exactly one of six concurrent processes acquires the lock', async (t) => {
   const directory = directoryOf(t);
 
   const holders = await Promise.all(Array.from({ length: 6 }, () => hold(t, directory)));
@@ -71,39 +74,36 @@ test.serial('exactly one of many concurrent contenders acquires the directory', 
   t.deepEqual(said, [...new Array(5).fill('RAFT_STORAGE_LOCKED'), 'held']);
 });
 
-/** A command that runs another one in a container that shares nothing but files and the name. */
+/** A command prefix that runs a program in a container that shares only the files and host name. */
 const container = ['unshare', '--pid', '--net', '--ipc', '--fork', '--kill-child', '--mount-proc'];
 const hasContainers =
   process.platform === 'linux' &&
   spawnSync('unshare', [...container.slice(1), 'true']).status === 0;
 const inContainers = needing(hasContainers);
 
-inContainers(
-  'a process in another container holds its directory as long as it lives',
-  async (t) => {
-    const directory = directoryOf(t);
-    const { said, kill } = await hold(t, directory, container);
-    t.is(said, 'held');
+inContainers('a process in another container holds the lock until it is killed', async (t) => {
+  const directory = directoryOf(t);
+  const { said, kill } = await hold(t, directory, container);
+  t.is(said, 'held');
 
-    await t.throwsAsync(lockDirectory(directory), locked);
-    t.is((await hold(t, directory, container)).said, 'RAFT_STORAGE_LOCKED');
-    await kill();
+  await t.throwsAsync(lockDirectory(directory), locked);
+  t.is((await hold(t, directory, container)).said, 'RAFT_STORAGE_LOCKED');
+  await kill();
 
-    const next = await hold(t, directory, [
-      'unshare',
-      '--uts',
-      'sh',
-      '-c',
-      'hostname x; exec "$@"',
-      'sh',
-      ...container,
-    ]);
-    t.is(next.said, 'held');
-  },
-);
+  const next = await hold(t, directory, [
+    'unshare',
+    '--uts',
+    'sh',
+    '-c',
+    'hostname x; exec "$@"',
+    'sh',
+    ...container,
+  ]);
+  t.is(next.said, 'held');
+});
 
 test.serial(
-  'on a network file system the name of a file says who holds the directory @slow',
+  "on a network file system, the lock file's name identifies the holder, and only a dead local holder is replaced @slow",
   async (t) => {
     const { statfsSync } = fs;
     const nfs = { ...statfsSync('.'), type: 0x6969 } as fs.StatsFs;
@@ -117,16 +117,17 @@ test.serial(
 
     const lock = await lockDirectory(directory);
 
-    // Earlier releases know only this file.
+    // Earlier releases look only for this file.
     const name = readdirSync(directory).find((found) => found.startsWith('holder~'));
     t.true(fs.statSync(join(directory, name)).isFile());
     await t.throwsAsync(lockDirectory(directory), { ...locked, message: /\(this one\)/ });
     lock[Symbol.dispose]();
-    // A process of another machine may live; one that this machine has no more does not.
+    // A process on another machine may be alive, but one that is gone from this machine is not.
     const elsewhere = name.replace(/~[^~]+~[^~]+$/, '~0badcafe~elsewhere');
     writeFileSync(join(directory, elsewhere), '');
     await t.throwsAsync(lockDirectory(directory), { ...locked, message: / on elsewhere\. / });
-    // The same host name proves no restart: WSL has that of its Windows.
+    // The same host name with another boot id does not prove a reboot: WSL shares its Windows
+    // host's name.
     const namesake = name.replace(/~[^~]+(~[^~]+)$/, '~0badcafe$1');
     fs.renameSync(join(directory, elsewhere), join(directory, namesake));
     await t.throwsAsync(lockDirectory(directory), { ...locked, message: /run: balsa unlock / });
@@ -137,7 +138,7 @@ test.serial(
 );
 
 test.serial(
-  'what a process left that was killed while it took a directory is removed @slow',
+  'files left by a process that was killed while acquiring the lock are cleaned up @slow',
   async (t) => {
     const directory = directoryOf(t);
     const rest = '~0123456789abcdef~4194305~1~1~0badcafe~name';
@@ -151,19 +152,22 @@ test.serial(
   },
 );
 
-test.serial('after a lock, modules that are linked still find their own packages', async (t) => {
-  const directory = directoryOf(t);
-  const place = (...names: string[]): string => join(directory, ...names);
-  for (const name of ['first', 'real', 'held']) fs.mkdirSync(place(name));
-  for (const name of ['first', 'real']) {
-    writeFileSync(place(name, 'module.mjs'), 'export const { url } = import.meta;');
-  }
-  fs.symlinkSync(place('real'), place('linked'));
-  // Node.js remembers the folders above.
-  await import(place('first', 'module.mjs'));
+test.serial(
+  'after a directory was locked, Node.js still resolves symlinked modules to their real paths',
+  async (t) => {
+    const directory = directoryOf(t);
+    const place = (...names: string[]): string => join(directory, ...names);
+    for (const name of ['first', 'real', 'held']) fs.mkdirSync(place(name));
+    for (const name of ['first', 'real']) {
+      writeFileSync(place(name, 'module.mjs'), 'export const { url } = import.meta;');
+    }
+    fs.symlinkSync(place('real'), place('linked'));
+    // This import makes Node.js cache the real paths of the parent directories.
+    await import(place('first', 'module.mjs'));
 
-  (await lockDirectory(place('held')))[Symbol.dispose]();
+    (await lockDirectory(place('held')))[Symbol.dispose]();
 
-  const { url } = await import(place('linked', 'module.mjs'));
-  t.is(fileURLToPath(url), fs.realpathSync(place('real', 'module.mjs')));
-});
+    const { url } = await import(place('linked', 'module.mjs'));
+    t.is(fileURLToPath(url), fs.realpathSync(place('real', 'module.mjs')));
+  },
+);

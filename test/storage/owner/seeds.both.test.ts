@@ -1,4 +1,7 @@
-/** The real code of ownership, under kills, freezes, cleaners and mistaken operators. */
+/**
+ * Tests the data directory lock in a simulation with killed and frozen processes, cleanup jobs that
+ * delete files, and operators who unlock a directory by mistake.
+ */
 import test from 'ava';
 import { runSeeds } from '../../lab/sim/ownership/simulation.js';
 import { seedsOf } from '../../support/seeds.js';
@@ -18,7 +21,7 @@ test('a directory never has two owners, and a dead owner never blocks it permane
   t.deepEqual([...seen].sort(), all);
 });
 
-test('a seed of ownership repeats its run', async (t) => {
+test('the same seed gives the same result in the ownership simulation', async (t) => {
   const task = { firstSeed: 3, count: 2 };
 
   t.deepEqual(await runSeeds(task), await runSeeds(task));

@@ -1,4 +1,8 @@
-/** A cluster that loses its sockets or its claims, and the command that frees a directory. */
+/**
+ * Tests what a cluster does when the files that lock its data directory are deleted, and tests
+ * `balsa unlock`. A lock consists of a lock file (the "claim") and a socket that proves that its
+ * process is alive.
+ */
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { createServer } from 'node:net';
@@ -33,7 +37,7 @@ const claimsIn = (directory: string) =>
 for (const shared of [false, true]) {
   const register = shared ? soak : test.serial;
   register(
-    `the command in the error frees a store of a lost machine (shared: ${shared}) @slow`,
+    `the balsa unlock command in the error frees a store that a lost machine had locked (shared: ${shared}) @slow`,
     async (t) => {
       const dataDir = join(directoryOf(t), 'data');
       const options = { dataDir, shared, threads: 0 };
@@ -50,7 +54,7 @@ for (const shared of [false, true]) {
       }
       using open = nodeFileSystem.open(join(dataDir, 'n1', '0000000001.wal'), 'existing');
 
-      // With these limits, the test would end before a wait does.
+      // These timeouts are longer than the test's, so openStore() must fail without waiting.
       const patient = { ...options, startTimeoutMs: 3_600_000, requestTimeoutMs: 3_600_000 };
       const { message } = await t.throwsAsync(openStore(patient), { code: 'RAFT_STORAGE_LOCKED' });
       const ended = await balsaHere(/run: balsa (unlock .*)$/.exec(message)[1].split(' '));
@@ -60,7 +64,7 @@ for (const shared of [false, true]) {
         ended.stdout.match(/^Unlocked .* held by process 7 on elsewhere\.$/gm).length,
         folders.length,
       );
-      // That process may have been frozen just before a write.
+      // The old owner may have been frozen just before a write, which must not reach the new files.
       open.write(Buffer.alloc(4_096, 0xff), 0);
       t.not(fs.readFileSync(open.path)[0], 0xff);
       await using store = await openStore(options);
@@ -70,7 +74,7 @@ for (const shared of [false, true]) {
 }
 
 test.serial(
-  'balsa unlock rejects a running process, and a path that is not a directory',
+  'balsa unlock fails if the owner is still running, or if the path is not a directory',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
@@ -89,7 +93,7 @@ test.serial(
 for (const threads of [0, 3]) {
   const register = threads === 0 ? test.serial : soak;
   register(
-    `a cluster without its claims changes no file (threads: ${threads}) @slow`,
+    `once its lock files are deleted, a cluster rejects writes and adds nothing to its log (threads: ${threads}) @slow`,
     async (t) => {
       const dataDir = directoryOf(t);
       await using cluster = await createCluster({ dataDir, threads });
@@ -108,54 +112,63 @@ for (const threads of [0, 3]) {
   );
 }
 
-test.serial('a process without its claims records no members, and deletes no node', async (t) => {
-  const dataDir = directoryOf(t);
-  const directories = Object.fromEntries(nodes.map((id) => [id, join(dataDir, id)]));
-  const data = new NodeDirectories({ directories, newClusterId: 'c' });
-  t.teardown(() => data.close());
-  await data.open();
-  const membershipRecord = {
-    ...initialMembershipRecord(['n1', 'n2']),
-    founders: nodes,
-    former: ['n3'],
-  };
+test.serial(
+  'once the lock files are deleted, removing a node fails with RAFT_STORAGE_LOST and keeps its files',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const directories = Object.fromEntries(nodes.map((id) => [id, join(dataDir, id)]));
+    const data = new NodeDirectories({ directories, newClusterId: 'c' });
+    t.teardown(() => data.close());
+    await data.open();
+    const membershipRecord = {
+      ...initialMembershipRecord(['n1', 'n2']),
+      founders: nodes,
+      former: ['n3'],
+    };
 
-  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+    for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
 
-  await t.throwsAsync(data.remove('n3', membershipRecord), { code: 'RAFT_STORAGE_LOST' });
-  t.true(fs.existsSync(join(dataDir, 'n3', 'identity.json')));
-  t.false(fs.existsSync(join(dataDir, 'n1', 'members.json')));
-});
-
-test.serial('balsa member recover names the command that frees a directory @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  await (await createCluster({ dataDir, threads: 0 })).close();
-  fs.writeFileSync(join(dataDir, 'n1', elsewhere), '');
-  for (const id of ['n2', 'n3']) fs.rmSync(join(dataDir, id), { recursive: true });
-  const words = ['member', 'recover', '--data-dir', dataDir, '--accept-data-loss'];
-
-  const { stderr } = await balsaHere(words);
-  await balsaHere(/run: balsa (unlock .*)$/m.exec(stderr)[1].split(' '));
-
-  t.like(await balsaHere(words), { exitCode: 0 });
-});
-
-soak('an idle cluster without its claims stops answering reads', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir, threads: 0 });
-  await cluster.set('k', 1);
-  await quiescence(cluster);
-  let failures = 0;
-  cluster.on('storage-failed', () => failures++);
-
-  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
-  await until(() => failures === 3);
-
-  await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
-});
+    await t.throwsAsync(data.remove('n3', membershipRecord), { code: 'RAFT_STORAGE_LOST' });
+    t.true(fs.existsSync(join(dataDir, 'n3', 'identity.json')));
+    t.false(fs.existsSync(join(dataDir, 'n1', 'members.json')));
+  },
+);
 
 test.serial(
-  'nodes that detect the loss of their own ownership claims serve no reads',
+  'balsa member recover on a locked directory prints the unlock command, and succeeds after it is run @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await (await createCluster({ dataDir, threads: 0 })).close();
+    fs.writeFileSync(join(dataDir, 'n1', elsewhere), '');
+    for (const id of ['n2', 'n3']) fs.rmSync(join(dataDir, id), { recursive: true });
+    const words = ['member', 'recover', '--data-dir', dataDir, '--accept-data-loss'];
+
+    const { stderr } = await balsaHere(words);
+    await balsaHere(/run: balsa (unlock .*)$/m.exec(stderr)[1].split(' '));
+
+    t.like(await balsaHere(words), { exitCode: 0 });
+  },
+);
+
+soak(
+  'an idle cluster detects that its lock files were deleted, and stops serving reads',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, threads: 0 });
+    await cluster.set('k', 1);
+    await quiescence(cluster);
+    let failures = 0;
+    cluster.on('storage-failed', () => failures++);
+
+    for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+    await until(() => failures === 3);
+
+    await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
+  },
+);
+
+test.serial(
+  'a node that finds its lock file missing during a write stops serving reads',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
@@ -169,7 +182,7 @@ test.serial(
 );
 
 test.serial(
-  'no read is served once the first of three nodes finds its ownership claim missing',
+  'no read is served once the first of three nodes finds its lock file missing',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir, threads: 0 });
@@ -185,35 +198,41 @@ test.serial(
   },
 );
 
-test.serial('a restart keeps its claim, so that nobody gets in between', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
-  await cluster.set('k', 1);
-  const claims = claimsIn(dataDir);
-  await cluster.disk('n1', { errorChance: 1 });
-  await t.throwsAsync(cluster.set('k', 2));
+test.serial(
+  'restarting a node keeps its lock file, so no other process can take the directory in between',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+    await cluster.set('k', 1);
+    const claims = claimsIn(dataDir);
+    await cluster.disk('n1', { errorChance: 1 });
+    await t.throwsAsync(cluster.set('k', 2));
 
-  await cluster.restart('n1');
-  await cluster.set('k', 3);
+    await cluster.restart('n1');
+    await cluster.set('k', 3);
 
-  t.deepEqual(claimsIn(dataDir), claims);
-  t.not(claims.length, 0);
-});
+    t.deepEqual(claimsIn(dataDir), claims);
+    t.not(claims.length, 0);
+  },
+);
 
-test.serial('a restart keeps a claim whose socket has come back @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
-  const [claims, [socket]] = [claimsIn(dataDir), socketsIn(dataDir)];
-  // The link keeps the new socket from getting the old inode.
-  fs.linkSync(socket, join(directoryOf(t), 'socket'));
-  fs.unlinkSync(socket);
-  await cluster.restart('n1');
-  await until(() => fs.existsSync(socket));
+test.serial(
+  'restarting a node keeps its lock file after its deleted socket was recreated @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+    const [claims, [socket]] = [claimsIn(dataDir), socketsIn(dataDir)];
+    // The link keeps the new socket from getting the old inode.
+    fs.linkSync(socket, join(directoryOf(t), 'socket'));
+    fs.unlinkSync(socket);
+    await cluster.restart('n1');
+    await until(() => fs.existsSync(socket));
 
-  await cluster.restart('n1');
+    await cluster.restart('n1');
 
-  t.deepEqual(claimsIn(dataDir), claims);
-});
+    t.deepEqual(claimsIn(dataDir), claims);
+  },
+);
 
 function replaceByCopy(directory, spare) {
   const moved = join(spare, 'moved');
@@ -221,7 +240,7 @@ function replaceByCopy(directory, spare) {
   fs.cpSync(moved, directory, { recursive: true, filter: (path) => !fs.statSync(path).isSocket() });
 }
 
-/** As `cp -a` does, when it puts a copy back: the socket has its name, and nobody listens. */
+/** Replaces each socket with one that nobody listens on, as restoring a `cp -a` copy does. */
 async function replaceSockets(directory, spare) {
   for (const path of socketsIn(directory)) {
     const server = createServer().listen(join(spare, 's'));
@@ -242,24 +261,27 @@ const stops = {
 
 for (const [state, stop] of Object.entries(stops)) {
   for (const copy of [replaceSockets, replaceByCopy]) {
-    test.serial(`the restart of a ${state} node claims a copy: ${copy.name}`, async (t) => {
-      const dataDir = directoryOf(t);
-      await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
-      await cluster.set('kept', 1);
-      await stop(cluster);
+    test.serial(
+      `restarting a ${state} node locks its directory again if it was replaced by a copy (${copy.name})`,
+      async (t) => {
+        const dataDir = directoryOf(t);
+        await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+        await cluster.set('kept', 1);
+        await stop(cluster);
 
-      await copy(join(dataDir, 'n1'), directoryOf(t));
-      await cluster.restart('n1');
+        await copy(join(dataDir, 'n1'), directoryOf(t));
+        await cluster.restart('n1');
 
-      t.is((await whyLocked(join(dataDir, 'n1')))?.code, 'RAFT_STORAGE_LOCKED');
-      t.is(await cluster.increment('kept'), 2);
-    });
+        t.is((await whyLocked(join(dataDir, 'n1')))?.code, 'RAFT_STORAGE_LOCKED');
+        t.is(await cluster.increment('kept'), 2);
+      },
+    );
   }
 }
 
 for (const how of ['was removed', 'is only a copy']) {
   test.serial(
-    `a node that a successor locks out serves no reads if its ownership claim ${how}`,
+    `a node that another process has locked out serves no reads if its own lock file ${how}`,
     async (t) => {
       const dataDir = directoryOf(t);
       await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
@@ -277,7 +299,7 @@ for (const how of ['was removed', 'is only a copy']) {
   );
 }
 
-test('without its claim a node makes, renames, removes and writes nothing', (t) => {
+test('once the lock file is deleted, every create, rename, remove and write throws RAFT_STORAGE_LOST', (t) => {
   const directory = directoryOf(t);
   const [claim, path] = [join(directory, 'claim'), join(directory, 'file')];
   fs.writeFileSync(claim, '');
@@ -299,7 +321,7 @@ test('without its claim a node makes, renames, removes and writes nothing', (t) 
   t.deepEqual([fs.readdirSync(directory), file.size()], [['file'], 0]);
 });
 
-test.serial('all sockets of a shared store come back, each time @slow', async (t) => {
+test.serial('a shared store recreates its sockets each time they are deleted @slow', async (t) => {
   const dataDir = directoryOf(t);
   const options = { dataDir, shared: true, size: 1, threads: 0 };
   await using host = await openStore(options);
@@ -318,21 +340,24 @@ test.serial('all sockets of a shared store come back, each time @slow', async (t
   t.deepEqual([await host.get('k'), host.isHost, peer.isHost], [1, true, false]);
 });
 
-soak('the filter of the docs copies a directory with sockets, and the copy opens', async (t) => {
-  const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
-  await using store = await openStore({ dataDir, shared: true, threads: 0 });
-  await store.set('k', 1);
-  const page = new URL('../../../../docs/operations/data-directory.md', import.meta.url);
-  const [, source] = /const isOfProcess = \/(.*)\/;/.exec(fs.readFileSync(page, 'utf8'));
+soak(
+  'the filter in the docs copies a data directory that contains sockets, and the copy can be opened',
+  async (t) => {
+    const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
+    await using store = await openStore({ dataDir, shared: true, threads: 0 });
+    await store.set('k', 1);
+    const page = new URL('../../../../docs/operations/data-directory.md', import.meta.url);
+    const [, source] = /const isOfProcess = \/(.*)\/;/.exec(fs.readFileSync(page, 'utf8'));
 
-  const filter = (path: string): boolean => !new RegExp(source).test(basename(path));
-  fs.cpSync(dataDir, copy, { recursive: true, filter });
+    const filter = (path: string): boolean => !new RegExp(source).test(basename(path));
+    fs.cpSync(dataDir, copy, { recursive: true, filter });
 
-  await using copied = await openStore({ dataDir: copy, threads: 0 });
-  t.is(await copied.get('k'), 1);
-});
+    await using copied = await openStore({ dataDir: copy, threads: 0 });
+    t.is(await copied.get('k'), 1);
+  },
+);
 
-test('a revocation leaves the lock that a process of format 1 has taken meanwhile', async (t) => {
+test('revoking a lock does not remove a new lock that a data format 1 process has taken in the meantime', async (t) => {
   const directory = directoryOf(t);
   const lock = (number: number, pid: number): void => {
     const holder = JSON.stringify({ host: 'elsewhere', pid });

@@ -1,4 +1,8 @@
-/** What counts as proof that the owner of a directory has ended. */
+/**
+ * Tests when a process may take over a locked data directory. It needs proof that the owner is
+ * dead. The outcome is 'taken' with that proof, 'in use' if the owner is alive, and 'unproven' if
+ * neither can be shown.
+ */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
@@ -18,18 +22,30 @@ const cases: readonly [string, Who, string, Who, Outcome][] = [
   ['a killed owner in another container', container, 'killed', {}, 'taken'],
   ['a frozen owner without its socket', {}, 'frozen, cleaned', {}, 'in use'],
   ['a killed owner without its socket', {}, 'killed, cleaned', {}, 'taken'],
-  ['the same, if another has its number', { pid: 7 }, 'killed, cleaned', { pid: 7 }, 'taken'],
+  [
+    'a killed, socketless owner with a reused pid',
+    { pid: 7 },
+    'killed, cleaned',
+    { pid: 7 },
+    'taken',
+  ],
   ['an owner in a container without its socket', container, 'frozen, cleaned', {}, 'unproven'],
-  ['the same, after a restart', container, 'killed, cleaned', restarted, 'taken'],
-  ['the same, in a copy of the directory', container, 'frozen, cleaned, copied', {}, 'taken'],
+  ['a socketless container, after a reboot,', container, 'killed, cleaned', restarted, 'taken'],
+  [
+    'a container that runs on the original of this copy',
+    container,
+    'frozen, cleaned, copied',
+    {},
+    'taken',
+  ],
   ['an owner on another machine of the same name', remote, 'frozen', {}, 'unproven'],
   ['an owner on the machine that serves the files', {}, 'frozen', remote, 'unproven'],
   ['a killed container on a network disk', { ...remote, ...container }, 'killed', remote, 'taken'],
-  ['an owner whose full backlog refuses', {}, 'refusing', {}, 'in use'],
+  ['an owner whose socket backlog is full', {}, 'refusing', {}, 'in use'],
 ];
 
 for (const [title, first, fate, second, expected] of cases) {
-  test(`${title}: the directory is ${expected}`, async (t) => {
+  test(`locking a directory held by ${title} gives '${expected}'`, async (t) => {
     const kernel = new SimulatedKernel({ time: new VirtualTime(), prng: new Prng(1) });
     const owner = kernel.spawn(first);
     owner.files.makeDirectory('/data');
@@ -55,7 +71,7 @@ for (const [title, first, fate, second, expected] of cases) {
   });
 }
 
-test('an owner gives way to an earlier release that came while its socket was gone', async (t) => {
+test("an owner gives up its lock if an earlier release took the directory while the owner's socket was missing", async (t) => {
   const kernel = new SimulatedKernel({ time: new VirtualTime(), prng: new Prng(1) });
   const owner = kernel.spawn();
   owner.files.makeDirectory('/data');
