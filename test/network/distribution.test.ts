@@ -1,3 +1,4 @@
+/** Tests the probability distributions from which the simulated network picks its delays. */
 import test from 'ava';
 import fc from 'fast-check';
 import { checkOption } from '../../src/base/options/options.js';
@@ -20,7 +21,7 @@ test('a plain number is a fixed delay', (t) => {
   t.deepEqual(new Set(draws(12.5, 10)), new Set([12.5]));
 });
 
-test('uniform delays fill their range evenly', (t) => {
+test('uniform delays are spread evenly over their range', (t) => {
   const values = draws({ kind: 'uniform', minMs: 10, maxMs: 30 });
 
   t.true(values.every((ms) => ms >= 10 && ms <= 30));
@@ -28,19 +29,19 @@ test('uniform delays fill their range evenly', (t) => {
   t.true(Math.abs(shareAbove(values, 25) - 0.25) < 0.015);
 });
 
-test('exponential delays have the mean asked for and the tail of e^-x', (t) => {
+test('exponential delays have the requested mean and an exponential tail', (t) => {
   const values = draws({ kind: 'exponential', meanMs: 20 });
 
   t.true(Math.abs(meanOf(values) - 20) < 0.6);
   t.true(Math.abs(shareAbove(values, 40) - Math.exp(-2)) < 0.012);
 });
 
-test('a tail is cut at its maximum, a minute if nothing is said', (t) => {
+test('exponential delays are capped at maxMs, which defaults to one minute', (t) => {
   t.is(Math.max(...draws({ kind: 'exponential', meanMs: 20, maxMs: 25 })), 25);
   t.is(Math.max(...draws({ kind: 'exponential', meanMs: 50_000 })), 60_000);
 });
 
-test('no draw is negative, infinite or not a number', (t) => {
+test('no generated delay is negative, infinite or NaN', (t) => {
   const ms = fc.double({ min: 0.001, max: 3_600_000, noNaN: true });
   const distributions = fc.oneof(
     fc.tuple(ms, ms).map(([some, other]): Distribution => {
@@ -57,18 +58,22 @@ test('no draw is negative, infinite or not a number', (t) => {
 });
 
 const invalid: [string, unknown, string][] = [
-  ['a negative delay', -1, 'delay'],
-  ['no number', Number.NaN, 'delay'],
+  ['negative', -1, 'delay'],
+  ['NaN', Number.NaN, 'delay'],
   ['more than an hour', 3_600_001, 'delay'],
   ['a string', '10', 'delay'],
-  ['nothing', undefined, 'delay'],
-  ['a kind that does not exist', { kind: 'normal', meanMs: 1 }, 'delay.kind'],
-  ['a range upside down', { kind: 'uniform', minMs: 2, maxMs: 1 }, 'delay.maxMs'],
-  ['a maximum below the mean', { kind: 'exponential', meanMs: 2, maxMs: 1 }, 'delay.maxMs'],
+  ['undefined', undefined, 'delay'],
+  ['an unknown kind of distribution', { kind: 'normal', meanMs: 1 }, 'delay.kind'],
+  ['a range with maxMs below minMs', { kind: 'uniform', minMs: 2, maxMs: 1 }, 'delay.maxMs'],
+  [
+    'a distribution with maxMs below its mean',
+    { kind: 'exponential', meanMs: 2, maxMs: 1 },
+    'delay.maxMs',
+  ],
 ];
 
 for (const [what, delay, option] of invalid) {
-  test(`a distribution with ${what} is rejected, and the error names ${option}`, (t) => {
+  test(`a delay that is ${what} is rejected, and the error names ${option}`, (t) => {
     const error = t.throws(() => checkOption(delayOption, 'delay', delay));
 
     t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option } });
@@ -76,14 +81,14 @@ for (const [what, delay, option] of invalid) {
   });
 }
 
-test('an exponential delay begins at minMs, and keeps its mean', (t) => {
+test('exponential delays with minMs are never shorter than that, and keep the requested mean', (t) => {
   const values = draws({ kind: 'exponential', minMs: 15, meanMs: 20 });
 
   t.true(Math.min(...values) >= 15);
   t.true(Math.abs(meanOf(values) - 20) < 0.2);
 });
 
-test('pareto delays have the tail (minMs / x) ^ shape, up to their maximum', (t) => {
+test('Pareto delays exceed x with probability (minMs / x) ^ shape, and are capped at maxMs', (t) => {
   const values = draws({ kind: 'pareto', minMs: 10, shape: 2, maxMs: 100 });
 
   t.true(Math.min(...values) >= 10);

@@ -1,3 +1,7 @@
+/**
+ * Tests the effects that a rule of the simulated network can have on frames (messages): drop,
+ * delay, duplicate, reorder, corrupt and throttle.
+ */
 import test from 'ava';
 import type { Network } from '../../src/network/network.js';
 import type { Effect } from '../../src/network/rule.js';
@@ -21,7 +25,7 @@ test('without rules, frames are delivered immediately and in order', (t) => {
   t.is(network.nextDueMs(), undefined);
 });
 
-test('a drop rule loses the share asked for', (t) => {
+test('a drop rule drops the configured fraction of frames', (t) => {
   const network = under({ kind: 'drop', rate: 0.3 });
 
   submitAll(network, [1, 5_000]);
@@ -32,7 +36,7 @@ test('a drop rule loses the share asked for', (t) => {
   t.is(arrived(network, 0).length, submitted - dropped);
 });
 
-test('a delayed frame arrives when its time has come and not before', (t) => {
+test('a delayed frame is delivered exactly when its delay has passed', (t) => {
   const network = under({ kind: 'delay', delay: 10 });
 
   const verdict = submit(network, frame(1), 5);
@@ -52,7 +56,7 @@ test('delays of several rules add up', (t) => {
   t.is(network.nextDueMs(), 17);
 });
 
-test('a delayed link keeps its order: what is faster waits for what is before it', (t) => {
+test('frames on one link stay in order even if their delays differ', (t) => {
   const network = under({ kind: 'delay', delay: { kind: 'uniform', minMs: 0, maxMs: 100 } });
 
   for (let number = 1; number <= 200; number++) network.submit(frame(number), number);
@@ -78,7 +82,7 @@ test('a slow link does not slow down another one', (t) => {
   t.deepEqual(arrived(network, 50), [1]);
 });
 
-test('copies follow their frame and are marked', (t) => {
+test('duplicates are delivered after the original frame, and are marked with isCopy', (t) => {
   const network = under({ kind: 'duplicate', copies: 2 });
 
   const verdict = submit(network, frame(1), 0);
@@ -94,7 +98,7 @@ test('copies follow their frame and are marked', (t) => {
   t.like(network.totals(), { submitted: 2, duplicated: 4, delivered: 6 });
 });
 
-test('a duplicate rule repeats the share asked for', (t) => {
+test('a duplicate rule duplicates the configured fraction of frames', (t) => {
   const network = under({ kind: 'duplicate', rate: 0.2 });
 
   submitAll(network, [1, 5_000]);
@@ -119,7 +123,7 @@ test('each copy is delayed, corrupted and counted independently', (t) => {
   t.like(network.totals(), { corrupted: damaged, delayed: 51, reordered: 51 });
 });
 
-test('a lost frame has no copies', (t) => {
+test('a dropped frame is not duplicated', (t) => {
   const network = under({ kind: 'duplicate' }, { kind: 'drop' });
 
   const verdict = submit(network, frame(1), 0);
@@ -128,7 +132,7 @@ test('a lost frame has no copies', (t) => {
   t.like(network.totals(), { duplicated: 0, dropped: 1 });
 });
 
-test('a reordered frame overtakes what is delayed', (t) => {
+test('a reordered frame can overtake delayed frames', (t) => {
   const network = createNetwork();
   const slow = network.install({ effect: { kind: 'delay', delay: 100 } });
   network.submit(frame(1), 0);
@@ -142,7 +146,7 @@ test('a reordered frame overtakes what is delayed', (t) => {
   t.deepEqual(arrived(network, 100), [2, 3]);
 });
 
-test('a reordered frame is late by no more than asked, and is overtaken meanwhile', (t) => {
+test('a reordered frame is delayed by at most withinMs, and later frames overtake it', (t) => {
   const network = under({ kind: 'reorder', rate: 0.5, withinMs: 20 });
 
   for (let number = 1; number <= 400; number++) network.submit(frame(number), number);
@@ -159,7 +163,7 @@ test('a reordered frame is late by no more than asked, and is overtaken meanwhil
   t.true(lateMost > 15);
 });
 
-test('the frames that keep the order keep it while others are reordered', (t) => {
+test('frames that a reorder rule does not match stay in order', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: { kind: 'exponential', meanMs: 10 } } });
   network.install({ effect: { kind: 'reorder', withinMs: 50 }, kinds: ['heartbeat'] });
@@ -175,7 +179,7 @@ test('the frames that keep the order keep it while others are reordered', (t) =>
   );
 });
 
-test('a corrupted frame still arrives, with one bit to flip anywhere in it', (t) => {
+test('a corrupted frame is delivered with one bit marked for flipping, which can be any bit', (t) => {
   const network = under({ kind: 'corrupt', rate: 0.5 });
 
   submitAll(network, [1, 2_000], { byteLength: 3 });
@@ -190,7 +194,7 @@ test('a corrupted frame still arrives, with one bit to flip anywhere in it', (t)
   );
 });
 
-test('a frame without bytes cannot be corrupted', (t) => {
+test('an empty frame is never corrupted', (t) => {
   const network = under({ kind: 'corrupt' });
 
   const verdict = submit(network, frame(1, { byteLength: 0 }), 0);
@@ -199,7 +203,7 @@ test('a frame without bytes cannot be corrupted', (t) => {
   t.is(network.totals().corrupted, 0);
 });
 
-test('a throttled link carries its bandwidth and no more', (t) => {
+test('a throttled link delivers frames at its configured bandwidth', (t) => {
   const network = under({ kind: 'throttle', bytesPerSecond: 10_000 });
 
   submitAll(network, [1, 3]);
@@ -237,7 +241,7 @@ test('control frames do not overtake data on a link without a bandwidth limit', 
   t.deepEqual(arrived(network, 50), [1, 2]);
 });
 
-test('a rule that is installed elsewhere sets no bandwidth free', (t) => {
+test("installing a rule on another link does not reset a throttled link's queue", (t) => {
   const network = under({ kind: 'throttle', bytesPerSecond: 10_000 });
   submitAll(network, [1, 1]);
 
@@ -248,7 +252,7 @@ test('a rule that is installed elsewhere sets no bandwidth free', (t) => {
   t.is(network.nextDueMs(), 20);
 });
 
-test('every link has the bandwidth for itself', (t) => {
+test('a throttle rule limits each link separately', (t) => {
   const network = under({ kind: 'throttle', bytesPerSecond: 10_000 });
 
   submitAll(network, [1, 1]);
@@ -257,7 +261,7 @@ test('every link has the bandwidth for itself', (t) => {
   t.deepEqual(arrived(network, 10), [1, 2]);
 });
 
-test('what does not fit into the queue of a throttled link is dropped and counted', (t) => {
+test("a frame that does not fit in a throttled link's queue is dropped and counted", (t) => {
   const network = under({ kind: 'throttle', bytesPerSecond: 1_000, queueBytesMax: 250 });
 
   submitAll(network, [1, 2]);
@@ -270,7 +274,7 @@ test('what does not fit into the queue of a throttled link is dropped and counte
   t.deepEqual(arrived(network, 300), [4]);
 });
 
-test('a frame larger than the queue passes a link that is idle', (t) => {
+test('an idle throttled link accepts a frame that is larger than its queue', (t) => {
   const network = under({ kind: 'throttle', bytesPerSecond: 1_000, queueBytesMax: 50 });
 
   submitAll(network, [1, 1]);
@@ -291,7 +295,7 @@ test("a frame's transmission time comes before its propagation delay", (t) => {
   );
 });
 
-test('a lost frame takes no bandwidth, wherever in the order the rules stand', (t) => {
+test('a dropped frame uses no bandwidth, even if the throttle rule was installed first', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'throttle', bytesPerSecond: 10_000 } });
   network.install({ effect: { kind: 'drop' }, limit: 5 });

@@ -1,3 +1,8 @@
+/**
+ * Tests how rules and partitions of the simulated network hold frames (messages) back, and later
+ * deliver or drop them. Titles that cite chistributed cover behavior that must match that teaching
+ * tool.
+ */
 import test from 'ava';
 import { isolate, symmetric } from '../../src/network/partition.js';
 import { arrived, createNetwork, frame, numbers, submit, submitAll } from './traffic.js';
@@ -5,7 +10,7 @@ import { arrived, createNetwork, frame, numbers, submit, submitAll } from './tra
 const nodes = ['n1', 'n2', 'n3'];
 const hold = { mode: 'hold' } as const;
 
-test('a rule that holds keeps frames aside until it is released', (t) => {
+test('a hold rule keeps matching frames until it is released, and then delivers them', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' }, kinds: ['append-entries'] });
 
@@ -41,7 +46,7 @@ test('held frames are listed oldest first, with sender, receiver and kind (chist
   ]);
 });
 
-test('a partition that is removed with delivery sends on what it held, in order (chistributed 6.2)', (t) => {
+test('releasing a partition with deliver: true delivers its held frames in order (chistributed 6.2)', (t) => {
   const network = createNetwork();
   const partition = network.partition(isolate(nodes, ['n2']), hold);
 
@@ -56,7 +61,7 @@ test('a partition that is removed with delivery sends on what it held, in order 
   t.false(partition.isInstalled);
 });
 
-test('a partition that is removed without delivery drops what it held (chistributed 6.2)', (t) => {
+test('releasing a partition with deliver: false drops its held frames (chistributed 6.2)', (t) => {
   const network = createNetwork();
   const partition = network.partition(isolate(nodes, ['n2']), hold);
   submitAll(network, [1, 3]);
@@ -68,7 +73,7 @@ test('a partition that is removed without delivery drops what it held (chistribu
   t.like(network.totals(), { held: 3, dropped: 3, droppedBy: { discard: 3 } });
 });
 
-test('what two partitions separate goes with the first that is removed (chistributed 6.2)', (t) => {
+test('a frame that two partitions block is delivered when the first of them is released (chistributed 6.2)', (t) => {
   const network = createNetwork();
   const first = network.partition(isolate(nodes, ['n1']), hold);
   const second = network.partition(isolate(nodes, ['n2']), hold);
@@ -86,7 +91,7 @@ test('what two partitions separate goes with the first that is removed (chistrib
   t.deepEqual(arrived(network, 1), [3, 4]);
 });
 
-test('a partition lets go of what it separates even if that was held before it came (chistributed 6.2)', (t) => {
+test('releasing a partition also affects frames on its links that an earlier partition was holding (chistributed 6.2)', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, ['n1']), hold);
   submitAll(network, [1, 1]);
@@ -108,7 +113,7 @@ test('clients can communicate across a partition of nodes (chistributed 0, point
   t.deepEqual(arrived(network, 0), [1, 2]);
 });
 
-test('a client is cut off when its own links are', (t) => {
+test('a partition that names a client cuts only the listed links of that client', (t) => {
   const network = createNetwork();
   network.partition(symmetric([['c1'], ['n1']]));
 
@@ -118,7 +123,7 @@ test('a client is cut off when its own links are', (t) => {
   t.deepEqual(arrived(network, 0), [2]);
 });
 
-test('a message to oneself is delivered, whatever is cut (chistributed 6.2)', (t) => {
+test('a frame from a node to itself is delivered despite any partition or rule (chistributed 6.2)', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, nodes));
   network.install({ effect: { kind: 'drop' }, between: 'everyone' });
@@ -126,7 +131,7 @@ test('a message to oneself is delivered, whatever is cut (chistributed 6.2)', (t
   t.like(submit(network, frame(1, { destination: 'n1' }), 0), { outcome: 'passed' });
 });
 
-test('a partition that drops loses what is sent and what is on its way', (t) => {
+test('a dropping partition drops both new frames and those already in flight', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 10 } });
   submitAll(network, [1, 2]);
@@ -142,7 +147,7 @@ test('a partition that drops loses what is sent and what is on its way', (t) => 
   t.is(network.counters('n1', 'n2').droppedBy.partition, 3);
 });
 
-test('a partition that holds catches what is on its way, and gives it its time back', (t) => {
+test('a holding partition also holds frames in flight, which keep their original arrival times', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 10 } });
   submitAll(network, [1, 1]);
@@ -159,7 +164,7 @@ test('a partition that holds catches what is on its way, and gives it its time b
   t.is(network.totals().held, 2);
 });
 
-test('caught frames are held in the order in which they were sent', (t) => {
+test('frames caught in flight are inserted among the held frames in the order in which they were sent', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 20 }, between: { from: 'n1', to: 'n2' } });
   submitAll(network, [1, 1]);
@@ -172,7 +177,7 @@ test('caught frames are held in the order in which they were sent', (t) => {
   t.deepEqual(numbers(network.held()), [1, 2, 3]);
 });
 
-test('a link that one partition holds and another drops is dropped', (t) => {
+test('if one partition holds a link and another drops it, new frames are dropped', (t) => {
   const network = createNetwork();
   network.partition(symmetric([['n1'], ['n2']]), hold);
   submitAll(network, [1, 1]);
@@ -184,7 +189,7 @@ test('a link that one partition holds and another drops is dropped', (t) => {
   t.like(submit(network, frame(3), 0), { outcome: 'held' });
 });
 
-test('a released frame is not asked again by others', (t) => {
+test('a released frame is delivered regardless of rules and partitions that were added while it was held', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' } });
   submitAll(network, [1, 1]);
@@ -196,7 +201,7 @@ test('a released frame is not asked again by others', (t) => {
   t.deepEqual(arrived(network, 0), [1]);
 });
 
-test('a released frame stands before what came after it', (t) => {
+test('a released frame is delivered before frames that were sent after it', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' }, limit: 1 });
   network.install({ effect: { kind: 'delay', delay: 10 } });
@@ -208,7 +213,7 @@ test('a released frame stands before what came after it', (t) => {
   t.deepEqual(arrived(network, 11), [1, 2]);
 });
 
-test('a release comes once: handles may be released and disposed again', (t) => {
+test('releasing or disposing a rule or partition a second time has no effect', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' } });
   const partition = network.partition(isolate(nodes, ['n3']), hold);
@@ -228,7 +233,7 @@ test('a release comes once: handles may be released and disposed again', (t) => 
   t.deepEqual(numbers(network.held()), [2, 3]);
 });
 
-test('disposing a rule or a partition delivers what it holds', (t) => {
+test('disposing a rule or a partition delivers its held frames', (t) => {
   const network = createNetwork();
   {
     using _rule = network.install({ effect: { kind: 'hold' } });
@@ -241,7 +246,7 @@ test('disposing a rule or a partition delivers what it holds', (t) => {
   t.deepEqual(arrived(network, 0), [1, 2]);
 });
 
-test('a partition lets go of what partitions hold, not of what a rule holds', (t) => {
+test('releasing a partition does not release frames that a rule holds', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'hold' }, limit: 1 });
   submitAll(network, [1, 1]);
@@ -254,7 +259,7 @@ test('a partition lets go of what partitions hold, not of what a rule holds', (t
   t.deepEqual(numbers(network.held()), [1]);
 });
 
-test('a rule lets go of what it holds itself, not of what others hold', (t) => {
+test('releasing a rule does not release frames that another rule or a partition holds', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, ['n3']), hold);
   const first = network.install({ effect: { kind: 'hold' }, kinds: ['heartbeat'] });

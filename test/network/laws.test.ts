@@ -1,3 +1,8 @@
+/**
+ * Tests properties of the simulated network that must hold for any random sequence of frames
+ * (messages), rules and partitions, and tests that its random choices are reproducible. A link is
+ * clean if nothing affects it and no frame is waiting on it.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import type { Installed } from '../../src/network/installed.js';
@@ -14,7 +19,7 @@ interface Seen {
   readonly isCopy: boolean;
 }
 
-/** A network that is taken through steps, and everything that came out of it. */
+/** Applies steps to a network, and records every frame that it delivers or drops. */
 class Run {
   readonly delivered: Seen[] = [];
   readonly dropped: Seen[] = [];
@@ -103,7 +108,7 @@ function isConserved(sum: TrafficCounters, pending: number): boolean {
   return came === sum.delivered + sum.dropped + pending && sum.dropped === droppedBy;
 }
 
-test('nothing is lost or made up: submitted + duplicated = delivered + dropped + pending @slow', (t) => {
+test('the counters always satisfy submitted + duplicated = delivered + dropped + pending @slow', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -141,7 +146,7 @@ test('each frame, and each counted copy, is delivered or dropped exactly once', 
   );
 });
 
-test('the order of each link is kept under delay, loss, copies, bandwidth and partitions @slow', (t) => {
+test('each link preserves frame order under delay, loss, duplication, throttling and partitions @slow', (t) => {
   fc.assert(
     fc.property(orderlySteps, (steps) => {
       const run = new Run();
@@ -158,7 +163,7 @@ test('the order of each link is kept under delay, loss, copies, bandwidth and pa
   );
 });
 
-test('due gives exactly what is due, and nextDueMs says when the next is', (t) => {
+test('due() returns only frames that are due, and nextDueMs() is the time of the next delivery', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -193,7 +198,7 @@ test('after healing, all waiting frames arrive immediately and every link is cle
   );
 });
 
-test('a link is clean only if a frame sent now would pass untouched behind nothing @slow', (t) => {
+test('a frame sent on a link that isClean() reports as clean passes immediately and unchanged @slow', (t) => {
   fc.assert(
     fc.property(anySteps, links, (steps, link) => {
       const run = new Run();
@@ -207,7 +212,7 @@ test('a link is clean only if a frame sent now would pass untouched behind nothi
   );
 });
 
-test('the limits hold whatever happens', (t) => {
+test('held frames never exceed heldBytesMax', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -254,14 +259,14 @@ function survivors(
 
 const half: Effect = { kind: 'drop', rate: 0.5 };
 
-test('different seeds give different draws', (t) => {
+test('different seeds drop different frames', (t) => {
   const seeds = [1, 2, 3, 'a', 'b'];
   const seen = seeds.map((seed) => survivors((network) => network.install({ effect: half }), seed));
 
   t.is(new Set(seen.map((passed) => passed.join())).size, seeds.length);
 });
 
-test('two rules of one network draw differently', (t) => {
+test('two identical rules in one network make different random choices', (t) => {
   const first = survivors((network) => network.install({ effect: half }));
   const second = survivors((network) => {
     network.install({ effect: half }).release();
@@ -285,7 +290,7 @@ test("a rule's random choices do not depend on other rules or on traffic on othe
   t.deepEqual(beside, alone);
 });
 
-test('a rule draws on where it was when others come and go', (t) => {
+test("a rule's sequence of random choices continues unchanged while other rules are added and removed", (t) => {
   const alone = survivors((network) => network.install({ effect: half }));
   const network = new Network<number>({ nodes, seed: 1 });
   network.install({ effect: half });
@@ -310,7 +315,7 @@ test('a rule makes its random choices independently for each link', (t) => {
   t.is(seen.size, 6);
 });
 
-test('delays are the same whether another rule loses or repeats frames or not', (t) => {
+test("a frame's random delay does not depend on whether other rules drop or duplicate frames", (t) => {
   const delaysWith = (...effects: Effect[]): Map<number, number> => {
     const network = new Network<number>({ nodes, seed: 1 });
     network.install({ effect: { kind: 'reorder', withinMs: 50 } });

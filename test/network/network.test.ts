@@ -1,3 +1,7 @@
+/**
+ * Tests the simulated `Network`: scheduling frames (messages), removing faults, limits, counters
+ * and endpoints. A link is clean if no rule or partition affects it and no frame is waiting on it.
+ */
 import test from 'ava';
 import type { DropReason, NetworkFrame } from '../../src/network/link.js';
 import type { NetworkOptions } from '../../src/network/network.js';
@@ -15,7 +19,7 @@ import {
 
 const nodes = ['n1', 'n2', 'n3'];
 
-test('time never goes back', (t) => {
+test('a frame submitted with an earlier time than the network has seen is scheduled from the later time', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 10 } });
   network.due(100);
@@ -25,7 +29,7 @@ test('time never goes back', (t) => {
   t.deepEqual(arrived(network, 110), [1]);
 });
 
-test('the sender of a frame learns when it will arrive, or that it will not', (t) => {
+test("submit() returns a frame's arrival time, or undefined if it is held or dropped", (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 10 }, between: { from: 'n2' } });
   network.install({ effect: { kind: 'hold' }, between: { from: 'n3' } });
@@ -50,7 +54,7 @@ test('a time or size that is not a number is rejected without side effects', (t)
   t.is(network.totals().submitted, 0);
 });
 
-test('frames of all links leave in the order of their times', (t) => {
+test('frames from all links are delivered in order of their arrival times', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 30 }, between: { from: 'n1' } });
   network.install({ effect: { kind: 'delay', delay: 10 }, between: { from: 'n2' } });
@@ -77,7 +81,7 @@ test('disposing a rule cancels the delays that it added, and no others', (t) => 
   t.deepEqual(arrived(network, 23), [2, 3]);
 });
 
-test('disposing a bandwidth rule sets free what queues for it', (t) => {
+test('releasing a throttle rule immediately delivers the frames that it had queued', (t) => {
   const network = createNetwork();
   const slow = network.install({ effect: { kind: 'throttle', bytesPerSecond: 1 } });
   submitAll(network, [1, 3]);
@@ -88,7 +92,7 @@ test('disposing a bandwidth rule sets free what queues for it', (t) => {
   t.deepEqual(arrived(network, 0), [1, 2, 3, 4]);
 });
 
-test('nobody waits behind a frame that is gone', (t) => {
+test('a delayed frame that is discarded or dropped no longer holds up the frames behind it', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 1_000 }, limit: 1 });
   submitAll(network, [1, 2]);
@@ -116,7 +120,7 @@ test('a frame that a partition caught but had no space to hold delays no later f
   t.deepEqual(arrived(network, 0), [2]);
 });
 
-test('when delays end, a frame still waits for the held one before it', (t) => {
+test('when a delay rule is released, a frame still waits for an earlier frame on its link', (t) => {
   const network = createNetwork();
   const slow = network.install({ effect: { kind: 'delay', delay: 1_000 } });
   network.install({ effect: { kind: 'delay', delay: 50 }, limit: 1 });
@@ -149,7 +153,7 @@ test('heal removes all rules and partitions, and immediately delivers waiting fr
   t.is(cleanLinks(network).length, 12);
 });
 
-test('heal without delivery drops what is held, not what is on its way', (t) => {
+test('heal() with deliver: false drops held frames, but still delivers delayed ones', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 1_000 } });
   network.install({ effect: { kind: 'hold' }, kinds: ['heartbeat'] });
@@ -162,7 +166,7 @@ test('heal without delivery drops what is held, not what is on its way', (t) => 
   t.is(network.totals().droppedBy.discard, 1);
 });
 
-test('a link is clean when no rule acts on it, nothing cuts it and nothing of it waits', (t) => {
+test('isClean() is true only if no rule or partition affects the link and no frame is waiting on it', (t) => {
   const network = createNetwork();
   t.is(cleanLinks(network).length, 12, 'six between nodes, six with the client');
 
@@ -186,7 +190,7 @@ test('a link is clean when no rule acts on it, nothing cuts it and nothing of it
   t.true(network.isClean('n2', 'n3'));
 });
 
-test('a link with a held frame is not clean, even if the rule is spent', (t) => {
+test('a link with a held frame is not clean, even after the rule has reached its limit', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' }, limit: 1 });
   submitAll(network, [1, 1]);
@@ -206,7 +210,7 @@ test('the network has no links between clients, and links to unknown endpoints a
   t.true(network.isClean('n1', 'n9'));
 });
 
-test('counters are kept by link, and totals are their sum', (t) => {
+test('counters are kept per link, and totals() returns their sum', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'drop' }, between: { to: 'n2' } });
   submitAll(network, [1, 2]);
@@ -219,7 +223,7 @@ test('counters are kept by link, and totals are their sum', (t) => {
   t.like(network.totals(), { submitted: 5, dropped: 2, delivered: 3 });
 });
 
-test('counters that were handed out do not change', (t) => {
+test('counters() returns a snapshot that later traffic does not change', (t) => {
   const network = createNetwork();
   const before = network.counters('n1', 'n2');
 
@@ -229,7 +233,7 @@ test('counters that were handed out do not change', (t) => {
   t.is(network.counters('n1', 'n2').submitted, 1);
 });
 
-test('delayed frames are bounded in number and bytes: the new one is dropped, and counted', (t) => {
+test('a new frame is dropped as overflow if delayed frames exceed their count or byte limit', (t) => {
   const bounds: [Partial<NetworkOptions>, number][] = [
     [{ delayedFramesMax: 3 }, 3],
     [{ delayedBytesMax: 499 }, 4],
@@ -260,7 +264,7 @@ test('a frame that was rejected for lack of space delays no other frame', (t) =>
   t.deepEqual(arrived(network, 0), [2]);
 });
 
-test('held frames are bounded by themselves, also those that a partition catches', (t) => {
+test('heldFramesMax limits held frames separately, including those that a partition catches in flight', (t) => {
   const network = createNetwork({ heldFramesMax: 2, delayedFramesMax: 3 });
   const slow = network.install({ effect: { kind: 'delay', delay: 10 } });
   submitAll(network, [1, 3]);
@@ -278,7 +282,7 @@ test('held frames are bounded by themselves, also those that a partition catches
   t.like(submit(network, frame(5), 0), { outcome: 'held' });
 });
 
-test('held bytes are limited too, and their space is released', (t) => {
+test('heldBytesMax limits held frames, and releasing them frees the space', (t) => {
   const network = createNetwork({ heldBytesMax: 250 });
   const rule = network.install({ effect: { kind: 'hold' } });
   submitAll(network, [1, 3]);
@@ -291,7 +295,7 @@ test('held bytes are limited too, and their space is released', (t) => {
   t.deepEqual(numbers(network.held()), [4, 5]);
 });
 
-test('every dropped frame and copy is reported once, with the reason', (t) => {
+test('onDrop is called once for every dropped frame or copy, with the reason', (t) => {
   const reports: [number, boolean, DropReason][] = [];
   const onDrop = ({ payload }: NetworkFrame<number>, isCopy: boolean, reason: DropReason) => {
     reports.push([payload, isCopy, reason]);
@@ -323,7 +327,7 @@ test('every dropped frame and copy is reported once, with the reason', (t) => {
   t.is(network.totals().dropped, reports.length);
 });
 
-test('every change is reported after it has been made', (t) => {
+test('onChange is called after each change of rules, partitions or endpoints has taken effect', (t) => {
   const seen: boolean[] = [];
   const network: Network<number> = createNetwork({
     onChange: () => seen.push(network.isClean('n1', 'n2')),
@@ -343,7 +347,7 @@ test('every change is reported after it has been made', (t) => {
   t.deepEqual(seen, [false, true, false, true, false, true, true, true]);
 });
 
-test('a node that joins is under the rules between nodes', (t) => {
+test('existing rules also apply to a node that is added later', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'drop' } });
   t.like(submit(network, frame(1, { destination: 'n4' }), 0), { reason: 'discard' });
@@ -353,7 +357,7 @@ test('a node that joins is under the rules between nodes', (t) => {
   t.like(submit(network, frame(2, { destination: 'n4' }), 0), { reason: 'loss' });
 });
 
-test('an end that leaves takes what waits along; what was counted stays', (t) => {
+test('removing an endpoint drops its waiting frames, but keeps its traffic in the totals', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' }, between: { from: 'n2' } });
   network.install({ effect: { kind: 'delay', delay: 10 } });
@@ -372,7 +376,7 @@ test('an end that leaves takes what waits along; what was counted stays', (t) =>
   t.is(submit(network, frame(6), 100).outcome, 'delayed');
 });
 
-test('discard drops what matches, scheduled or held, and says how much', (t) => {
+test('discard() drops matching frames, whether scheduled or held, and returns their number', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'hold' }, kinds: ['heartbeat'] });
   submitAll(network, [1, 4]);
@@ -388,8 +392,8 @@ test('discard drops what matches, scheduled or held, and says how much', (t) => 
 });
 
 const invalid: [string, Partial<NetworkOptions>, string][] = [
-  ['a node twice', { nodes: ['n1', 'n1'] }, 'network.nodes'],
-  ['a client that is a node', { clients: ['n1'] }, 'network.clients'],
+  ['a duplicate node', { nodes: ['n1', 'n1'] }, 'network.nodes'],
+  ['a client named like a node', { clients: ['n1'] }, 'network.clients'],
   ['an empty id', { nodes: [''] }, 'network.nodes'],
 ];
 
@@ -401,7 +405,7 @@ for (const [what, options, option] of invalid) {
   });
 }
 
-test('an impossible partition is rejected, and no link is cut', (t) => {
+test('a partition with an unknown node, a self-link or an invalid mode is rejected, and cuts no link', (t) => {
   const network = createNetwork();
   const link = { source: 'n1', destination: 'n2' };
 

@@ -1,3 +1,8 @@
+/**
+ * Tests which links each shape of network partition cuts. As in Jepsen, a bridge is one node that
+ * connects two otherwise separate halves, and in a majorities ring every node reaches a different
+ * majority.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
@@ -19,7 +24,7 @@ const nodesOf = (size: number): string[] =>
 const show = (links: readonly Link[]): string[] =>
   links.map(({ source, destination }) => `${source}>${destination}`).sort();
 
-/** Who hears whom in both directions, itself included. */
+/** For each node, the nodes that it can reach in both directions, including itself. */
 function views(nodes: readonly string[], cut: readonly Link[]): Map<string, Set<string>> {
   const isCut = new Set(show(cut));
   const receivesFrom = (some: string, other: string) =>
@@ -32,17 +37,17 @@ function views(nodes: readonly string[], cut: readonly Link[]): Map<string, Set<
 const majority = (size: number): number => Math.floor(size / 2) + 1;
 const sizes = fc.integer({ min: 1, max: 12 });
 
-test('a symmetric partition cuts both ways between groups, and nothing within', (t) => {
+test('a symmetric partition cuts both directions between groups, and no link within a group', (t) => {
   t.deepEqual(show(symmetric([['n1', 'n2'], ['n3']])), ['n1>n3', 'n2>n3', 'n3>n1', 'n3>n2']);
 });
 
-test('three groups receive nothing from each other', (t) => {
+test('a partition into three single nodes cuts every link', (t) => {
   const cut = symmetric([['n1'], ['n2'], ['n3']]);
 
   t.deepEqual(show(cut), show(linksBetween(nodesOf(3), nodesOf(3))));
 });
 
-test('a node in no group keeps its links, and a node in two loses those to both', (t) => {
+test('a node in no group keeps its links, and a node in two groups is cut off from both', (t) => {
   t.deepEqual(show(symmetric([['n1'], ['n2']])), ['n1>n2', 'n2>n1']);
   t.deepEqual(
     show(
@@ -55,15 +60,15 @@ test('a node in no group keeps its links, and a node in two loses those to both'
   );
 });
 
-test('an empty side cuts nothing (chistributed 4, create_partition)', (t) => {
+test('a partition with an empty side cuts no link (chistributed 4, create_partition)', (t) => {
   t.deepEqual(symmetric([['n1'], []]), []);
 });
 
-test('a one-way partition leaves the way back', (t) => {
+test('a one-way partition leaves the opposite direction intact', (t) => {
   t.deepEqual(show(linksBetween(['n1'], ['n2', 'n3'])), ['n1>n2', 'n1>n3']);
 });
 
-test('an isolated node has no link left, and those not isolated keep theirs', (t) => {
+test('isolated nodes lose all their links, and the other nodes stay connected to each other', (t) => {
   fc.assert(
     fc.property(fc.subarray(nodesOf(7)), (lonely) => {
       const cut = isolate(nodesOf(7), lonely);
@@ -74,7 +79,7 @@ test('an isolated node has no link left, and those not isolated keep theirs', (t
   );
 });
 
-test('halves are as even as can be, the smaller one first', (t) => {
+test('halves() splits the nodes as evenly as possible, with the smaller half first', (t) => {
   t.deepEqual(
     halves(nodesOf(4)),
     symmetric([
@@ -91,7 +96,7 @@ test('halves are as even as can be, the smaller one first', (t) => {
   );
 });
 
-test('a cut-off minority is as large as it can be while the rest has a majority', (t) => {
+test('majority-minority cuts off as many nodes as possible while leaving a majority', (t) => {
   fc.assert(
     fc.property(sizes, fc.integer(), (size, seed) => {
       fc.pre(size > 2);
@@ -117,7 +122,7 @@ test('a minority that is empty or would leave no majority is rejected', (t) => {
   t.is(refusal(3, ['n9']), 'RAFT_UNKNOWN_NODE');
 });
 
-test('a bridge receives from all nodes; the others only from the bridge and their own side', (t) => {
+test('the bridge node reaches all nodes, and the others reach only the bridge and their own side', (t) => {
   fc.assert(
     fc.property(sizes, fc.option(fc.nat(11)), (size, position) => {
       fc.pre(size > 2);
@@ -137,7 +142,7 @@ test('a bridge receives from all nodes; the others only from the bridge and thei
   );
 });
 
-test('without its bridge a network of five falls into two and two', (t) => {
+test('a bridge partition of five nodes separates n1 and n2 from n4 and n5', (t) => {
   t.deepEqual(
     show(bridge(nodesOf(5))),
     show(
@@ -176,7 +181,7 @@ test('a majorities ring cuts no link one way only', (t) => {
   }
 });
 
-test('the ring of five is the one that is drawn', (t) => {
+test('a majorities ring of five nodes leaves each node connected only to its two neighbors', (t) => {
   const expected = ['n1-n3', 'n1-n4', 'n2-n4', 'n2-n5', 'n3-n5'].flatMap((pair) => {
     const [some, other] = pair.split('-');
     return [`${some}>${other}`, `${other}>${some}`];
@@ -185,14 +190,14 @@ test('the ring of five is the one that is drawn', (t) => {
   t.deepEqual(show(majoritiesRing(nodesOf(5))), expected.sort());
 });
 
-test('two nodes or fewer have no ring and no bridge to cut', (t) => {
+test('with two nodes or fewer, the ring and bridge shapes cut no link', (t) => {
   for (const size of [0, 1, 2]) {
     t.deepEqual(majoritiesRing(nodesOf(size)), []);
     t.deepEqual(bridge(nodesOf(size)), []);
   }
 });
 
-test('no shape cuts a link twice, from a node to itself, or to a stranger', (t) => {
+test('no shape lists a link twice, or includes a self-link or an unknown node', (t) => {
   fc.assert(
     fc.property(sizes, fc.integer(), (size, seed) => {
       fc.pre(size > 2);
@@ -232,11 +237,19 @@ const resolved: [string, PartitionShape, readonly Link[]][] = [
     { kind: 'symmetric', groups: ['leader'] },
     symmetric([['n2'], ['n1', 'n3']]),
   ],
-  ['a mute leader', { kind: 'one-way', from: 'leader' }, linksBetween(['n2'], ['n1', 'n3'])],
-  ['a deaf leader', { kind: 'one-way', to: 'leader' }, linksBetween(['n1', 'n3'], ['n2'])],
+  [
+    'a leader that cannot send',
+    { kind: 'one-way', from: 'leader' },
+    linksBetween(['n2'], ['n1', 'n3']),
+  ],
+  [
+    'a leader that cannot receive',
+    { kind: 'one-way', to: 'leader' },
+    linksBetween(['n1', 'n3'], ['n2']),
+  ],
   ['one link', { kind: 'one-way', from: 'n1', to: 'n3' }, linksBetween(['n1'], ['n3'])],
-  ['the leader alone', { kind: 'isolate', nodes: 'leader' }, isolate(nodesOf(3), ['n2'])],
-  ['links by name', { kind: 'links', links: halves(nodesOf(3)) }, halves(nodesOf(3))],
+  ['an isolated leader', { kind: 'isolate', nodes: 'leader' }, isolate(nodesOf(3), ['n2'])],
+  ['an explicit list of links', { kind: 'links', links: halves(nodesOf(3)) }, halves(nodesOf(3))],
   [
     'the leader in the minority',
     { kind: 'majority-minority', minority: 'minority with the leader' },
@@ -246,14 +259,14 @@ const resolved: [string, PartitionShape, readonly Link[]][] = [
 ];
 
 for (const [what, shape, expected] of resolved) {
-  test(`a shape means nodes by role: ${what}`, (t) => {
+  test(`cutLinks() resolves a shape to the expected links: ${what}`, (t) => {
     const cut = cutLinks(shape, { nodes: nodesOf(3), leaderId: 'n2', prng: new Prng(1) });
 
     t.deepEqual(show(cut), show(expected));
   });
 }
 
-test('random shapes follow their seed and reach different nodes', (t) => {
+test('random shapes are the same for one seed, and vary between seeds', (t) => {
   const kinds = ['halves', 'majority-minority', 'bridge', 'majorities-ring'] as const;
   for (const kind of kinds) {
     const cut = (seed: number) =>
@@ -265,7 +278,7 @@ test('random shapes follow their seed and reach different nodes', (t) => {
   }
 });
 
-test('meaningless partition shapes are rejected', (t) => {
+test('a shape with missing or invalid fields, or with an unknown node, is rejected', (t) => {
   const context = { nodes: nodesOf(5), leaderId: 'n1', prng: new Prng(1) };
   const cases: [PartitionShape, string][] = [
     [{ kind: 'one-way' }, 'RAFT_INVALID_OPTION'],

@@ -1,4 +1,7 @@
-/** Which clients count as cut off. */
+/**
+ * Tests `cutOffClients()`, which determines the clients that network faults completely prevent from
+ * reaching a working cluster.
+ */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { Network } from '../../src/network/network.js';
@@ -20,14 +23,26 @@ type Case = readonly [
 
 const cases: readonly Case[] = [
   ['is isolated', [{ kind: 'isolate', nodes: 'a' }], ['a']],
-  ['is a group of its own', [{ kind: 'symmetric', groups: [['a', 'b']] }], ['a', 'b']],
+  [
+    'is in a partition group without nodes',
+    [{ kind: 'symmetric', groups: [['a', 'b']] }],
+    ['a', 'b'],
+  ],
   ['cannot send', [{ kind: 'one-way', from: 'a' }], ['a']],
   ['cannot receive', [{ kind: 'one-way', to: 'b' }], ['b']],
-  ['is with the old leader', [{ kind: 'majority-minority', minority: ['leader', 'a'] }], ['a']],
-  ['is with the majority', [{ kind: 'symmetric', groups: ['n1', ['n2', 'n3', 'a']] }], []],
+  [
+    'is in a minority with the old leader',
+    [{ kind: 'majority-minority', minority: ['leader', 'a'] }],
+    ['a'],
+  ],
+  ['is on the majority side', [{ kind: 'symmetric', groups: ['n1', ['n2', 'n3', 'a']] }], []],
   ['reaches one follower', [cut('a', ['n1', 'n2'])], []],
   ['reaches only a dead node', [cut('a', ['n1', 'n2'])], ['a'], 'n3'],
-  ['reaches a node that the leader does not', [cut('a', ['n1', 'n2']), cut('n1', ['n3'])], ['a']],
+  [
+    'reaches only a node that the leader cannot reach',
+    [cut('a', ['n1', 'n2']), cut('n1', ['n3'])],
+    ['a'],
+  ],
   ['reaches nodes that have no majority', [{ kind: 'isolate', nodes: 'all' }], []],
   ['loses every frame', [{ between, effect: { kind: 'drop' } }], ['a']],
   ['has every frame held', [{ between, effect: { kind: 'hold' } }], ['a']],
@@ -53,7 +68,7 @@ for (const [what, faults, ids, down] of cases) {
   });
 }
 
-test('a rule with skip blocks a link from its first frame on, and the network says so', (t) => {
+test('a drop rule with skip marks a link as blocked, and calls onChange, once the skipped frames have passed', (t) => {
   const seen: boolean[] = [];
   const onChange = (): void => void seen.push(network.isBlocked('a', 'n1'));
   const network: Network<undefined> = new Network({ nodes, clients, seed: 1, onChange });

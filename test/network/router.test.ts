@@ -1,3 +1,8 @@
+/**
+ * Tests the `Router`, which applies network faults in a live cluster. Frames (messages) on a faulty
+ * link take a detour through the router, while those on other links go directly. The router can
+ * move to another thread at any time.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { envelopeBytes, sentMsOf } from '../../src/actor/mailbox/envelope.js';
@@ -17,7 +22,7 @@ const routerId = 4;
 const actorOf = (id) => nodes.indexOf(id) + 1;
 const ends = { nodes: new Set(nodes), clients: new Set() };
 
-/** Three nodes and a router on real rings, in one thread, by a clock that the test sets. */
+/** Three nodes and a router on real ring buffers, in one thread, with a manual clock. */
 class Stage {
   nowMs = 0;
   space = new Space(allocateSpace(routerId + 1));
@@ -59,7 +64,7 @@ class Stage {
     }
   }
 
-  /** As on the way to another thread. */
+  /** Recreates the router from its serialized state, as a move to another thread does. */
   move() {
     this.router = new Router(this.options, structuredClone(this.router.handOver()));
   }
@@ -84,7 +89,7 @@ class Stage {
   }
 }
 
-/** Takes a step that a router and a network take alike. */
+/** Applies the same rule or partition change to the router and to the model. */
 function change(step, targets, ids) {
   const { kind, effect, between, limit, links, mode, deliver } = step;
   const add = (fault) => ids.push(targets.map((target) => target.add(fault))[0]);
@@ -96,7 +101,7 @@ function change(step, targets, ids) {
   }
 }
 
-test('a router that moves at any time delivers what a network that stays does, and routes no clean link @slow', (t) => {
+test('a router that moves at random times delivers the same frames as the Network model, and handles only faulty links @slow', (t) => {
   fc.assert(
     fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, moves) => {
       const [stage, model, ids] = [new Stage(), new Network({ nodes, seed: 1 }), []];
@@ -126,7 +131,7 @@ test('a router that moves at any time delivers what a network that stays does, a
   );
 });
 
-test("frames that do not fit wait in order, even across a move, until the reader's doorbell rings", (t) => {
+test("frames that do not fit in the receiver's buffer are delivered in order once it has space, even after a move", (t) => {
   const stage = new Stage(256);
   const sent = Array.from({ length: 20 }, (_, number) => number);
   stage.router.add(checkRule({ effect: { kind: 'delay', delay: 0 } }, ends));
@@ -142,7 +147,7 @@ test("frames that do not fit wait in order, even across a move, until the reader
   t.deepEqual(received, sent);
 });
 
-test('a routed frame says when it was sent, and never a time before that', (t) => {
+test('the send time recorded in a routed frame is accurate, and never earlier than the real one', (t) => {
   const space = new Space(allocateSpace(3));
   space.setIncarnation(2, 1);
   const writer = new LinkWriter(

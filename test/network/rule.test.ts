@@ -1,3 +1,7 @@
+/**
+ * Tests how a rule of the simulated network selects the frames (messages) that it affects, and how
+ * rules are validated. A link is clean if nothing affects it.
+ */
 import test from 'ava';
 import type { Between, Effect, LinkOptions, Rule } from '../../src/network/rule.js';
 import { arrived, cleanLinks, createNetwork, frame, submitAll } from './traffic.js';
@@ -24,23 +28,23 @@ test('by default, a rule applies only between nodes and does not affect clients'
   t.is(left.filter(isClient).length, 16);
 });
 
-test('a rule between everyone acts on clients too, never on what an end sends to itself', (t) => {
+test("a rule with between: 'everyone' also affects clients, but not frames that an endpoint sends to itself", (t) => {
   t.deepEqual(survivors({ between: 'everyone' }), ['n1>n1', 'n2>n2', 'n3>n3', 'c1>c1', 'c2>c2']);
 });
 
 const between: [string, Between, string[]][] = [
-  ['from one node', { from: 'n1' }, ['n1>n2', 'n1>n3']],
-  ['to one node', { to: 'n1' }, ['n2>n1', 'n3>n1']],
-  ['one link', { from: 'n1', to: 'n3' }, ['n1>n3']],
+  ['links from one node', { from: 'n1' }, ['n1>n2', 'n1>n3']],
+  ['links to one node', { to: 'n1' }, ['n2>n1', 'n3>n1']],
+  ['one sender and one receiver', { from: 'n1', to: 'n3' }, ['n1>n3']],
   [
-    'both ways',
+    'both directions',
     { from: 'n1', to: ['n2', 'n3'], bothWays: true },
     ['n1>n2', 'n1>n3', 'n2>n1', 'n3>n1'],
   ],
-  ['from one client', { from: 'c1' }, ['c1>n1', 'c1>n2', 'c1>n3']],
+  ['links from one client', { from: 'c1' }, ['c1>n1', 'c1>n2', 'c1>n3']],
   ['a client and a node', { from: 'c1', to: 'n2', bothWays: true }, ['c1>n2', 'n2>c1']],
-  ['from clients', { from: 'clients', to: 'n1' }, ['c1>n1', 'c2>n1']],
-  ['to everyone', { from: 'n3', to: 'everyone' }, ['n3>n1', 'n3>n2', 'n3>c1', 'n3>c2']],
+  ['links from all clients', { from: 'clients', to: 'n1' }, ['c1>n1', 'c2>n1']],
+  ['links to everyone', { from: 'n3', to: 'everyone' }, ['n3>n1', 'n3>n2', 'n3>c1', 'n3>c2']],
   [
     'listed links',
     [
@@ -53,7 +57,7 @@ const between: [string, Between, string[]][] = [
 ];
 
 for (const [what, where, expected] of between) {
-  test(`a rule between ${what} acts there and nowhere else`, (t) => {
+  test(`a rule that selects ${what} affects exactly those links`, (t) => {
     const all = survivors({ between: [] });
 
     const left = new Set(survivors({ between: where }));
@@ -62,7 +66,7 @@ for (const [what, where, expected] of between) {
   });
 }
 
-test('a rule asks for message kinds', (t) => {
+test('a rule with kinds affects only messages of those kinds', (t) => {
   const network = createNetwork();
   network.install({ effect: drop, kinds: ['heartbeat', 'request-vote'] });
 
@@ -73,7 +77,7 @@ test('a rule asks for message kinds', (t) => {
   t.deepEqual(arrived(network, 0), [2]);
 });
 
-test('skip and limit pick frames by count, over all links of the rule', (t) => {
+test('skip and limit count frames across all links of the rule', (t) => {
   const network = createNetwork();
   network.install({ effect: drop, skip: 2, limit: 3 });
 
@@ -83,7 +87,7 @@ test('skip and limit pick frames by count, over all links of the rule', (t) => {
   t.deepEqual(arrived(network, 0), [1, 2, 6, 7, 8]);
 });
 
-test('a rule stops at its limit: its links become clean, and the change is reported', (t) => {
+test('a rule that reaches its limit stops, its links become clean, and onChange is called', (t) => {
   let changes = 0;
   const network = createNetwork({ onChange: () => (changes += 1) });
   network.install({ effect: drop, limit: 2 });
@@ -98,7 +102,7 @@ test('a rule stops at its limit: its links become clean, and the change is repor
   t.is(changes, 2);
 });
 
-test('link makes one rule of each option, and its handle takes all of them away', (t) => {
+test('link() applies all its options together, and release() removes all of them', (t) => {
   const network = createNetwork();
   const options: LinkOptions = {
     between: { from: 'n1' },
@@ -135,7 +139,7 @@ test('link makes one rule of each option, and its handle takes all of them away'
   t.is(cleanLinks(network).length, 12);
 });
 
-test('link with an option that is wrong installs nothing', (t) => {
+test('link() with one invalid option throws and installs nothing', (t) => {
   const network = createNetwork();
 
   t.throws(() => network.link({ lossRate: 0.5, delayMs: -1 }), { code: 'RAFT_INVALID_OPTION' });
@@ -147,31 +151,35 @@ test('link with an option that is wrong installs nothing', (t) => {
 });
 
 const invalid: [string, unknown, string][] = [
-  ['no object', 7, 'rule'],
+  ['a number instead of an object', 7, 'rule'],
   ['no effect', {}, 'rule.effect'],
   ['an effect that does not exist', { effect: { kind: 'explode' } }, 'rule.effect.kind'],
   ['a rate above 1', { effect: { kind: 'drop', rate: 1.5 } }, 'rule.effect.rate'],
   ['a negative rate', { effect: { kind: 'corrupt', rate: -0.1 } }, 'rule.effect.rate'],
-  ['a rate that is no number', { effect: { kind: 'drop', rate: '1' } }, 'rule.effect.rate'],
+  ['a rate that is not a number', { effect: { kind: 'drop', rate: '1' } }, 'rule.effect.rate'],
   ['no delay', { effect: { kind: 'delay' } }, 'rule.effect.delay'],
-  ['half a copy', { effect: { kind: 'duplicate', copies: 0.5 } }, 'rule.effect.copies'],
+  [
+    'a fractional number of copies',
+    { effect: { kind: 'duplicate', copies: 0.5 } },
+    'rule.effect.copies',
+  ],
   ['101 copies', { effect: { kind: 'duplicate', copies: 101 } }, 'rule.effect.copies'],
   ['no withinMs', { effect: { kind: 'reorder' } }, 'rule.effect.withinMs'],
   [
-    'no bandwidth',
+    'a bandwidth of 0',
     { effect: { kind: 'throttle', bytesPerSecond: 0 } },
     'rule.effect.bytesPerSecond',
   ],
   [
-    'no queue',
+    'a queue size of 0',
     { effect: { kind: 'throttle', bytesPerSecond: 1, queueBytesMax: 0 } },
     'rule.effect.queueBytesMax',
   ],
-  ['kinds that are no list', { effect: drop, kinds: 'heartbeat' }, 'rule.kinds'],
+  ['kinds that are not a list', { effect: drop, kinds: 'heartbeat' }, 'rule.kinds'],
   ['a negative skip', { effect: drop, skip: -1 }, 'rule.skip'],
-  ['half a limit', { effect: drop, limit: 1.5 }, 'rule.limit'],
-  ['between that names no links', { effect: drop, between: 'clients' }, 'rule.between'],
-  ['ends that are no ids', { effect: drop, between: { from: 7 } }, 'rule.between.from'],
+  ['a fractional limit', { effect: drop, limit: 1.5 }, 'rule.limit'],
+  ['a between option that selects no links', { effect: drop, between: 'clients' }, 'rule.between'],
+  ['an endpoint that is not an id', { effect: drop, between: { from: 7 } }, 'rule.between.from'],
   [
     'a link to itself',
     { effect: drop, between: [{ source: 'n1', destination: 'n1' }] },
@@ -206,7 +214,7 @@ test('a rule for an unknown endpoint is rejected with RAFT_UNKNOWN_NODE', (t) =>
   }
 });
 
-test('a rule with a seed makes the same choices in any network', (t) => {
+test("a rule with its own seed makes the same random choices whatever the network's seed", (t) => {
   const survivorsIn = (seed: number, own: Pick<Rule, 'seed'>): number[] => {
     const network = createNetwork({ seed });
     network.install({ effect: { kind: 'drop', rate: 0.5 }, ...own });
@@ -219,7 +227,7 @@ test('a rule with a seed makes the same choices in any network', (t) => {
   t.notDeepEqual(survivorsIn(1, {}), survivorsIn(2, {}));
 });
 
-test('a rule with content counts only matching messages, and none without content', (t) => {
+test('a rule with a content filter affects and counts only messages whose content matches', (t) => {
   const network = createNetwork();
   network.install({ effect: drop, content: { term: 2 }, limit: 1 });
 

@@ -1,3 +1,7 @@
+/**
+ * Tests node selectors, which name the targets of a fault either by id or by role, such as
+ * `'leader'` or `'minority'`.
+ */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { resolve, roles, type Selector, type SelectorContext } from '../../src/network/selector.js';
@@ -28,7 +32,7 @@ const fixed: [Selector, string[]][] = [
 ];
 
 for (const [selector, expected] of fixed) {
-  test(`${JSON.stringify(selector)} of five nodes that n2 leads is ${expected.join(' ')}`, (t) => {
+  test(`${JSON.stringify(selector)} selects [${expected.join(' ')}] among five nodes whose leader is n2`, (t) => {
     t.deepEqual(resolve(selector, contextOf(5, 'n2')), expected);
   });
 }
@@ -50,7 +54,7 @@ const drawn: [string, number, number, boolean | undefined][] = [
 ];
 
 for (const [role, size, count, hasLeader] of drawn) {
-  test(`'${role}' draws ${count} of ${size} nodes, any that fit`, (t) => {
+  test(`'${role}' selects ${count} of ${size} nodes at random, and every eligible node can be selected`, (t) => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed++) {
       const selected = resolve(role, contextOf(size, 'n2', seed));
@@ -65,25 +69,25 @@ for (const [role, size, count, hasLeader] of drawn) {
   });
 }
 
-test('a selector is resolved anew each time: the leader of the moment is meant', (t) => {
+test("'leader' selects whichever node is the leader at the time of the call", (t) => {
   t.deepEqual(resolve('leader', contextOf(3, 'n1')), ['n1']);
   t.deepEqual(resolve('leader', contextOf(3, 'n3')), ['n3']);
 });
 
-test('the same seed draws the same nodes', (t) => {
+test('the same seed selects the same nodes', (t) => {
   for (const role of roles) {
     t.deepEqual(resolve(role, contextOf(7, 'n1', 3)), resolve(role, contextOf(7, 'n1', 3)));
   }
 });
 
-test('while no leader is known, all are followers and whoever means it gets RAFT_NO_LEADER', (t) => {
+test("without a leader, 'followers' selects all nodes, and roles that need a leader fail with RAFT_NO_LEADER", (t) => {
   t.deepEqual(resolve('followers', contextOf(3)), ['n1', 'n2', 'n3']);
   for (const role of roles.filter((role) => role.includes('leader'))) {
     t.throws(() => resolve(role, contextOf(3)), { code: 'RAFT_NO_LEADER' });
   }
 });
 
-test('a node that is called like a role is itself', (t) => {
+test("a node named 'leader' takes precedence over the role of that name", (t) => {
   const context = { nodes: ['leader', 'other'], leaderId: 'other', prng: new Prng(1) };
 
   t.deepEqual(resolve('leader', context), ['leader']);

@@ -1,11 +1,12 @@
-/** Generated programs for a network. */
+/** Provides fast-check generators for random sequences of operations on a simulated network. */
 import fc from 'fast-check';
 import type { Link } from '../../src/network/link.js';
 import { linksBetween } from '../../src/network/partition.js';
 import type { Between, Effect } from '../../src/network/rule.js';
 
 /**
- * One thing that happens to a network. Handles are meant by their position among those installed.
+ * One operation on a network. Rules and partitions are identified by their position among those
+ * that are installed.
  */
 export type Step =
   | {

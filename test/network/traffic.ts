@@ -1,4 +1,7 @@
-/** Frames to test a network with: each carries the number by which the test knows it again. */
+/**
+ * Provides helpers that send numbered frames through a simulated network and report which ones
+ * arrive.
+ */
 
 import {
   type Arrival,
@@ -20,7 +23,7 @@ export function cleanLinks(network: Network<number>): Link[] {
   return links.filter(({ source, destination }) => network.isClean(source, destination));
 }
 
-/** A frame of 100 bytes from n1 to n2, unless told otherwise. */
+/** Creates a frame, by default of 100 bytes and from n1 to n2. */
 export function frame(
   payload: number,
   fields: Partial<NetworkFrame<number>> = {},
@@ -35,7 +38,7 @@ export function frame(
   };
 }
 
-/** Hands in frames number `first` to `last` at one time. */
+/** Submits the frames numbered `first` to `last`, all at the same time. */
 export function submitAll(
   network: Network<number>,
   [first, last]: readonly [number, number],

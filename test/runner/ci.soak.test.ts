@@ -1,4 +1,10 @@
-/** The script of CI, in a repository whose tests are empty and whose tools only note their calls. */
+/**
+ * Tests the CI script, .ci/run, in a repository with empty tests and fake tools that only log their
+ * calls.
+ *
+ * Some jobs are in every CI run. The others are divided into parts, of which the number in .ci/turn
+ * selects one. The deep run (`--full`) runs all jobs.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -80,38 +86,41 @@ function repositoryOf(t) {
   return { cwd, calls, write, git, start, run };
 }
 
-test.serial('the turns together run each job once, and each runs the fixed ones', async (t) => {
-  const { write, run } = repositoryOf(t);
-  const runs = [];
+test.serial(
+  'a full rotation through the parts runs each rotating job once, and the fixed jobs every time',
+  async (t) => {
+    const { write, run } = repositoryOf(t);
+    const runs = [];
 
-  for (const [at] of readParts().entries()) {
-    write('.ci/turn', `${at + 1}\n`);
-    runs.push(await run([], { BALSA_ONLY: 'raft' }));
-  }
-
-  for (const { status, output, called } of runs) {
-    t.is(status, 0, output);
-    t.regex(output, /\d+ s in all.*\n\d+ passed, 0 failed\n$/);
-    for (const call of [
-      'npm cit [ ]',
-      'test:slow [ ]',
-      '--shard 2/50',
-      'biome check',
-      'npm start',
-      'ava [failed lab/sim/',
-    ]) {
-      t.true(called.includes(call), call);
+    for (const [at] of readParts().entries()) {
+      write('.ci/turn', `${at + 1}\n`);
+      runs.push(await run([], { BALSA_ONLY: 'raft' }));
     }
-  }
-  t.deepEqual(runs.flatMap(({ soaked }) => soaked).sort(), soakFiles);
-  const others = runs.flatMap(
-    ({ called }) => called.match(/--shard \d\/4|run\.js \w+|\[short/g) ?? [],
-  );
-  t.deepEqual(others.sort(), [
-    ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
-    ...['run.js bun', 'run.js deno', 'run.js f4595cf', 'run.js node', 'run.js node'],
-  ]);
-});
+
+    for (const { status, output, called } of runs) {
+      t.is(status, 0, output);
+      t.regex(output, /\d+ s in all.*\n\d+ passed, 0 failed\n$/);
+      for (const call of [
+        'npm cit [ ]',
+        'test:slow [ ]',
+        '--shard 2/50',
+        'biome check',
+        'npm start',
+        'ava [failed lab/sim/',
+      ]) {
+        t.true(called.includes(call), call);
+      }
+    }
+    t.deepEqual(runs.flatMap(({ soaked }) => soaked).sort(), soakFiles);
+    const others = runs.flatMap(
+      ({ called }) => called.match(/--shard \d\/4|run\.js \w+|\[short/g) ?? [],
+    );
+    t.deepEqual(others.sort(), [
+      ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
+      ...['run.js bun', 'run.js deno', 'run.js f4595cf', 'run.js node', 'run.js node'],
+    ]);
+  },
+);
 
 test.serial(
   'an invalid name, commit or .ci/turn, or a job in no part, is rejected immediately',
@@ -138,23 +147,26 @@ test.serial(
   },
 );
 
-test.serial('--since sees both places of a moved file, and one that git lacks', async (t) => {
-  const { cwd, write, git, run } = repositoryOf(t);
-  const foldersSince = async (commit) => {
-    const { status, output, soaked } = await run(['--since', commit]);
-    t.is(status, 0, output);
-    return [...new Set(soaked.map((file) => file.split('/')[0]))].sort();
-  };
+test.serial(
+  '--since counts both paths of a moved file, as well as untracked and deleted files',
+  async (t) => {
+    const { cwd, write, git, run } = repositoryOf(t);
+    const foldersSince = async (commit) => {
+      const { status, output, soaked } = await run(['--since', commit]);
+      t.is(status, 0, output);
+      return [...new Set(soaked.map((file) => file.split('/')[0]))].sort();
+    };
 
-  t.deepEqual(await foldersSince('HEAD'), []);
-  mkdirSync(join(cwd, 'src/features/adapters'), { recursive: true });
-  git('mv', 'src/etcd/größe.ts', 'src/features/adapters/größe.ts');
-  git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
-  t.deepEqual(await foldersSince('HEAD~1'), ['etcd', 'features', 'generated', 'mutation']);
-  write('test/host/fixtures/a new one.ts');
-  rmSync(join(cwd, 'src/features/adapters'), { recursive: true });
-  t.deepEqual(await foldersSince('HEAD'), ['features', 'host']);
-});
+    t.deepEqual(await foldersSince('HEAD'), []);
+    mkdirSync(join(cwd, 'src/features/adapters'), { recursive: true });
+    git('mv', 'src/etcd/größe.ts', 'src/features/adapters/größe.ts');
+    git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
+    t.deepEqual(await foldersSince('HEAD~1'), ['etcd', 'features', 'generated', 'mutation']);
+    write('test/host/fixtures/a new one.ts');
+    rmSync(join(cwd, 'src/features/adapters'), { recursive: true });
+    t.deepEqual(await foldersSince('HEAD'), ['features', 'host']);
+  },
+);
 
 test.serial('the release check runs every kind of check once, with fewer seeds', async (t) => {
   const { run } = repositoryOf(t);
@@ -176,48 +188,54 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
   ]);
 });
 
-test.serial('the release check passes only one unchanged commit without failures', async (t) => {
-  const { git, write, run } = repositoryOf(t);
+test.serial(
+  'the release check fails if a job fails, or if the working tree has uncommitted changes',
+  async (t) => {
+    const { git, write, run } = repositoryOf(t);
 
-  const failing = await run(['--release'], { FAIL: 'run.js wine' });
-  const editing = await run(['--release'], { EDIT: 'knip' });
-  const edited = await run(['--release']);
-  git('checkout', '--quiet', '.');
-  git('config', 'status.showUntrackedFiles', 'no');
-  write('src/untracked.ts');
-  const untracked = await run(['--release']);
+    const failing = await run(['--release'], { FAIL: 'run.js wine' });
+    const editing = await run(['--release'], { EDIT: 'knip' });
+    const edited = await run(['--release']);
+    git('checkout', '--quiet', '.');
+    git('config', 'status.showUntrackedFiles', 'no');
+    write('src/untracked.ts');
+    const untracked = await run(['--release']);
 
-  for (const { status, output } of [failing, editing, edited, untracked]) {
-    t.not(status, 0);
-    t.notRegex(output, /has passed/);
-  }
-  t.regex(editing.output, /the commit is unchanged:\n M package\.json/);
-  t.regex(edited.output, /M package\.json\n.*Commit or stash/);
-  t.is(edited.called, '');
-});
+    for (const { status, output } of [failing, editing, edited, untracked]) {
+      t.not(status, 0);
+      t.notRegex(output, /has passed/);
+    }
+    t.regex(editing.output, /the commit is unchanged:\n M package\.json/);
+    t.regex(edited.output, /M package\.json\n.*Commit or stash/);
+    t.is(edited.called, '');
+  },
+);
 
-test.serial('a resumed deep run runs what has not passed on these files', async (t) => {
-  const { write, run } = repositoryOf(t);
-  const resumed = () => run(['--full', '--resume']);
+test.serial(
+  '--full --resume runs only the jobs that have not yet passed on the current files',
+  async (t) => {
+    const { write, run } = repositoryOf(t);
+    const resumed = () => run(['--full', '--resume']);
 
-  const first = await run(['--full', 'quick', '1']);
-  const second = await run(['--full', '--resume'], { FAIL: 'run.js wine' });
-  const third = await resumed();
-  await run(['--full', 'checks'], { FAIL: 'knip' });
-  const fourth = await resumed();
-  write('src/etcd/größe.ts', 'export const changed = 1;\n');
-  const fifth = await resumed();
+    const first = await run(['--full', 'quick', '1']);
+    const second = await run(['--full', '--resume'], { FAIL: 'run.js wine' });
+    const third = await resumed();
+    await run(['--full', 'checks'], { FAIL: 'knip' });
+    const fourth = await resumed();
+    write('src/etcd/größe.ts', 'export const changed = 1;\n');
+    const fifth = await resumed();
 
-  t.regex(first.output, /\d+ jobs have not passed yet/);
-  t.deepEqual([...first.soaked, ...second.soaked].sort(), soakFiles);
-  t.like(second, { status: 1 });
-  t.is(second.called.match(/generated\/releases\/run\.js/g).length, 1);
-  t.notRegex(second.called, /npm cit/);
-  t.deepEqual(third.called.match(/run\.js \w+|ava|knip/g), ['run.js wine']);
-  t.regex(third.output, /every job of the deep run has passed/);
-  t.deepEqual(fourth.called.match(/run\.js \w+|ava|knip/g), ['knip']);
-  t.deepEqual(fifth.soaked.sort(), soakFiles);
-});
+    t.regex(first.output, /\d+ jobs have not passed yet/);
+    t.deepEqual([...first.soaked, ...second.soaked].sort(), soakFiles);
+    t.like(second, { status: 1 });
+    t.is(second.called.match(/generated\/releases\/run\.js/g).length, 1);
+    t.notRegex(second.called, /npm cit/);
+    t.deepEqual(third.called.match(/run\.js \w+|ava|knip/g), ['run.js wine']);
+    t.regex(third.output, /every job of the deep run has passed/);
+    t.deepEqual(fourth.called.match(/run\.js \w+|ava|knip/g), ['knip']);
+    t.deepEqual(fifth.soaked.sort(), soakFiles);
+  },
+);
 
 test.serial('Ctrl-C stops the running job, which does not count as passed', async (t) => {
   const { calls, start, run } = repositoryOf(t);

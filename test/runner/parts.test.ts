@@ -1,4 +1,7 @@
-/** A job that is in no part would never run, and nobody would notice. */
+/**
+ * Tests how CI jobs are selected. The long jobs are divided into parts (.ci/parts.json), and each
+ * CI run takes the part that .ci/turn selects, so a job that is in no part would never run.
+ */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -12,7 +15,7 @@ const { everyRun, filesOfSeedsJob, rotatingJobs } = require('./jobs.js');
 const { faultsOf, readParts, turnOf } = require('./parts.js');
 const { jobsOf, passedJobs, stepsOf } = require('./steps.js');
 
-test('every job of CI is in one part', (t) => {
+test('every rotating CI job is in exactly one part', (t) => {
   t.deepEqual(
     faultsOf(readParts(), [...rotatingJobs(testPaths()).keys()]),
     [],
@@ -20,7 +23,7 @@ test('every job of CI is in one part', (t) => {
   );
 });
 
-test('a job in no part or in two, a lost job and an empty part are faults', (t) => {
+test('faultsOf() reports a job in no part or in two parts, an unknown job, and an empty part', (t) => {
   t.deepEqual(faultsOf([['a', 'gone'], ['a'], []], ['a', 'new']), [
     'new is in no part',
     'a is in two parts',
@@ -29,7 +32,7 @@ test('a job in no part or in two, a lost job and an empty part are faults', (t) 
   ]);
 });
 
-test('the turns take the parts in order, however the number was saved', (t) => {
+test('successive values of .ci/turn cycle through the parts, ignoring whitespace and a byte order mark', (t) => {
   const turns = ['1', '2\n', '3\r\n', '\uFEFF4 \n'].map((text) => turnOf(text, 3));
 
   t.deepEqual(
@@ -46,7 +49,7 @@ const parts = [
   ['soak:c', 'platforms:bun'],
 ];
 
-test('a name must be a job, a part or a kind, and any other name is rejected', (t) => {
+test('jobsOf() expands job names, part numbers and job kinds, and rejects any other name', (t) => {
   const named = (...names) => jobsOf(names, { parts, part: 2, isFull: false });
 
   t.deepEqual(named(), [...everyRun, 'soak:c', 'platforms:bun']);
@@ -57,19 +60,19 @@ test('a name must be a job, a part or a kind, and any other name is rejected', (
   }
 });
 
-test('a job that is named twice runs once, and quick runs first', (t) => {
+test('a job that is named twice runs once, and the quick job runs first', (t) => {
   const jobs = ['soak:c', 'soak:a', 'soak:b', 'soak:a', 'quick'];
 
   t.deepEqual(stepsOf(jobs, parts), [['quick'], ['soak:a', 'soak:b'], ['soak:c']]);
 });
 
-test('a job has passed only if its last run on the same files succeeded', (t) => {
+test('a job counts as passed only if its last run on the same files succeeded', (t) => {
   const log = 'x passed a b c\ny passed d\nx begun b\ny begun c\nx passed soak:cli';
 
   t.deepEqual([...passedJobs(log, 'x')], ['a', 'c']);
 });
 
-test('every run of CI takes the seeds that have failed, and the generated programs', (t) => {
+test('the seeds job includes the files that run previously failing seeds or generated programs', (t) => {
   const files = filesOf(testPaths(), { mode: '1' });
   const texts = new Map(
     files.map((file) => [file, readFileSync(join(root, 'test', file), 'utf8')]),

@@ -1,4 +1,7 @@
-/** A test never runs old code. These edit a copy of the checkout, and run its ava. */
+/**
+ * Tests that AVA rebuilds the project so that tests never run outdated code. Each test edits a copy
+ * of the checkout and runs AVA there.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
@@ -26,7 +29,7 @@ function copyOfCheckout(t) {
   fs.symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
   const read = (path) =>
     fs.existsSync(join(cwd, path)) ? fs.readFileSync(join(cwd, path), 'utf8') : undefined;
-  /** Replaces the file, as many editors do. Its time is old, as after `cp -p`. */
+  /** Replaces the file, as many editors do, and gives it an old timestamp, as `cp -p` does. */
   const save = (path, text) => {
     const draft = join(cwd, 'src/.draft');
     fs.writeFileSync(draft, text);
@@ -42,56 +45,62 @@ function copyOfCheckout(t) {
   return { cwd, read, save, node };
 }
 
-test.serial('an edit reaches a test, the threads of its nodes, and the package', async (t) => {
-  const { read, save, node } = copyOfCheckout(t);
-  const mark = `process.getBuiltinModule('fs').appendFileSync('marks', 'x');`;
-  for (const [name, from] of [
-    ['a', '../src/index.js'],
-    ['b', 'balsa'],
-    ['c', 'balsa'],
-  ]) {
-    const body = `const { createCluster } = await import('${from}'); await (await createCluster()).close(); t.pass();`;
-    save(
-      `test/${name}.test.ts`,
-      `import test from 'ava'; test('opens', async (t) => { ${body} });`,
-    );
-  }
-  const isThread = `!process.getBuiltinModule('worker_threads').isMainThread`;
-  save(quorum, `${read(quorum)}\nif (${isThread}) ${mark}`);
-
-  t.like(await node(ava, 'test/a.test.ts'), { isOk: true });
-  t.is(read('marks'), 'xxx');
-  t.is(read('lib/src/index.js'), undefined);
-  t.like(await node(ava, 'test/b.test.ts', 'test/c.test.ts'), { isOk: true });
-  t.is(read('marks').length, 9);
-  save(quorum, broken(read(quorum)));
-  t.regex((await node(ava, quorumTest)).output, /\d+ tests failed/);
-});
-
-test.serial('after any edits, dist/ has the current files, or the build fails', async (t) => {
-  const { cwd, read, save, node } = copyOfCheckout(t);
-  const names = ['test/a', 'test/größe b'];
-  const bad = 'export const = ;';
-  const text = fc.constantFrom('export const n = 1;', 'export const n = 2;', bad, undefined);
-
-  for (const texts of fc.sample(fc.tuple(text, text), 16)) {
-    for (const [at, name] of names.entries()) {
-      if (texts[at] === undefined) fs.rmSync(join(cwd, `${name}.ts`), { force: true });
-      else save(`${name}.ts`, texts[at]);
-    }
-    const { isOk, output } = await node('build.js');
-
-    t.is(isOk, !texts.includes(bad), output);
-    if (isOk)
-      t.deepEqual(
-        names.map((name) => read(`dist/${name}.js`)?.split('\n')[0]),
-        texts,
+test.serial(
+  'a source edit takes effect in the next test run, including in node threads and in the built package',
+  async (t) => {
+    const { read, save, node } = copyOfCheckout(t);
+    const mark = `process.getBuiltinModule('fs').appendFileSync('marks', 'x');`;
+    for (const [name, from] of [
+      ['a', '../src/index.js'],
+      ['b', 'balsa'],
+      ['c', 'balsa'],
+    ]) {
+      const body = `const { createCluster } = await import('${from}'); await (await createCluster()).close(); t.pass();`;
+      save(
+        `test/${name}.test.ts`,
+        `import test from 'ava'; test('opens', async (t) => { ${body} });`,
       );
-    else t.regex(output, /\.ts\(1,\d+\): error/);
-  }
-});
+    }
+    const isThread = `!process.getBuiltinModule('worker_threads').isMainThread`;
+    save(quorum, `${read(quorum)}\nif (${isThread}) ${mark}`);
 
-test.serial('ava --watch runs a test after each save, and outlives a syntax error', async (t) => {
+    t.like(await node(ava, 'test/a.test.ts'), { isOk: true });
+    t.is(read('marks'), 'xxx');
+    t.is(read('lib/src/index.js'), undefined);
+    t.like(await node(ava, 'test/b.test.ts', 'test/c.test.ts'), { isOk: true });
+    t.is(read('marks').length, 9);
+    save(quorum, broken(read(quorum)));
+    t.regex((await node(ava, quorumTest)).output, /\d+ tests failed/);
+  },
+);
+
+test.serial(
+  "after any edits, dist/ matches the current sources, or the build fails with the compiler's error",
+  async (t) => {
+    const { cwd, read, save, node } = copyOfCheckout(t);
+    const names = ['test/a', 'test/größe b'];
+    const bad = 'export const = ;';
+    const text = fc.constantFrom('export const n = 1;', 'export const n = 2;', bad, undefined);
+
+    for (const texts of fc.sample(fc.tuple(text, text), 16)) {
+      for (const [at, name] of names.entries()) {
+        if (texts[at] === undefined) fs.rmSync(join(cwd, `${name}.ts`), { force: true });
+        else save(`${name}.ts`, texts[at]);
+      }
+      const { isOk, output } = await node('build.js');
+
+      t.is(isOk, !texts.includes(bad), output);
+      if (isOk)
+        t.deepEqual(
+          names.map((name) => read(`dist/${name}.js`)?.split('\n')[0]),
+          texts,
+        );
+      else t.regex(output, /\.ts\(1,\d+\): error/);
+    }
+  },
+);
+
+test.serial('ava --watch reruns a test after each save, and survives a syntax error', async (t) => {
   const { cwd, read, save } = copyOfCheckout(t);
   const sound = read(quorum);
   const child = spawn(process.execPath, [ava, '--watch', quorumTest], { cwd, env });
@@ -107,7 +116,7 @@ test.serial('ava --watch runs a test after each save, and outlives a syntax erro
 
   t.regex(await nextRun(), /\d+ tests passed/);
   fs.renameSync(join(cwd, 'web'), join(cwd, 'gone'));
-  // Several polls miss the folder. No event tells of them.
+  // Let several polls find the folder missing. There is no event to wait for.
   await setTimeout(1_500);
   fs.renameSync(join(cwd, 'gone'), join(cwd, 'web'));
   save(quorum, broken(sound));

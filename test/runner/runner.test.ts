@@ -1,4 +1,8 @@
-/** A mistake in the choice of files or seeds would drop tests without a word. */
+/**
+ * Tests how the test runner selects files and seeds, where a mistake would silently skip tests.
+ * Files are run in groups that share a process. The soak tests are the longer ones that `npm run
+ * soak` runs.
+ */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -16,7 +20,7 @@ const { checkMode, filesOf, groupOf, writeGroups } = require(join(root, 'test/ru
 
 const paths = ['a/plain.test.ts', 'a/x.both.test.ts', 'b/y.soak.test.ts', 'b/model.ts'];
 
-test('each test file belongs to npm test, to the soak, or to both', (t) => {
+test("a file's suffix determines whether it runs in npm test, in the soak tests, or in both", (t) => {
   t.deepEqual(filesOf(paths, {}), ['a/plain.test.ts', 'a/x.both.test.ts']);
   t.deepEqual(filesOf(paths, { mode: '1' }), ['a/x.both.test.ts', 'b/y.soak.test.ts']);
   t.deepEqual(filesOf(paths, { mode: 'short' }), paths.slice(0, 3));
@@ -32,7 +36,7 @@ test('BALSA_SOAK rejects an unknown mode', (t) => {
   for (const mode of ['', '0', 'Full']) t.throws(() => checkMode(mode), { message: /expected 1,/ });
 });
 
-test('the files of a folder share a process, unless they need their own', (t) => {
+test('the files of a folder share a process, unless they need a separate one', (t) => {
   const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'tidy/a', 'base/a', 'docs/reference'];
   const groups = (mode) => files.map((file) => groupOf(`${file}.test.ts`, mode));
 
@@ -40,14 +44,14 @@ test('the files of a folder share a process, unless they need their own', (t) =>
   t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'tidy', 'base', 'docs/reference']);
 });
 
-test('a command keeps its files if another one chooses others of the same group', (t) => {
+test('writing the group files for a second command does not overwrite those of the first', (t) => {
   const [first] = writeGroups({ only: 'raft/quorum' });
   writeGroups({ only: 'raft/reads' });
 
   t.regex(readFileSync(join(root, first), 'utf8'), /quorum/);
 });
 
-test('a file that declares that it needs a separate process gets one', (t) => {
+test('a file whose comment says that it needs a separate process gets one', (t) => {
   const folder = join(root, 'test');
   const all = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   const asking = filesOf(all, { mode: 'short' }).filter((path) => {
@@ -58,7 +62,7 @@ test('a file that declares that it needs a separate process gets one', (t) => {
   for (const path of asking) t.is(`${groupOf(path, '1')}.test.ts`, path);
 });
 
-test('a rotation has a twentieth of the seeds, new ones, and those that have failed', (t) => {
+test('a soak run uses the quick seeds, previously failing seeds, and new ones that number a twentieth of the full count', (t) => {
   const seeds = (depth, turn) =>
     chooseSeeds({ quick: 2, full: 40 }, { depth, turn: () => turn, failed: [77] });
 
@@ -69,7 +73,7 @@ test('a rotation has a twentieth of the seeds, new ones, and those that have fai
   t.deepEqual(seeds('full', 1), [77, ...Array.from({ length: 40 }, (_, at) => at + 1)]);
 });
 
-test('every run of CI has fresh seeds, which are not those of the soak', (t) => {
+test('each CI run gets fresh seeds that differ from those of the soak run', (t) => {
   const seeds = (turn) =>
     chooseSeeds(
       { quick: 1, fresh: 2, full: 40 },
@@ -80,7 +84,7 @@ test('every run of CI has fresh seeds, which are not those of the soak', (t) => 
   t.deepEqual(seeds(1), [1, 200_002, 200_003]);
 });
 
-test('the checksum depends on the code, but not on line endings or stray files', (t) => {
+test('the source checksum depends on the code, but not on line endings or unrelated files', (t) => {
   const sumOf = (files) => {
     const folder = directoryOf(t);
     mkdirSync(join(folder, 'sub'));
@@ -98,7 +102,7 @@ test('a property without an explicit seed generates the same values each time', 
   t.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), 20));
 });
 
-test('the cost of a test goes to the file that has its title', (t) => {
+test("a test's CPU cost is attributed to the file whose text best matches its title", (t) => {
   const texts = new Map([
     ['one', 'a node that is NAME comes back with its log'],
     ['other', 'a node that is slow is left behind'],

@@ -1,4 +1,7 @@
-/** `--since` must not pass over a test that a change has touched. */
+/**
+ * Tests how `.ci/run --since` selects the tests that a changed file can affect. It must never miss
+ * one.
+ */
 import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -22,7 +25,7 @@ const texts = new Map([
 const touched = (...changed) =>
   touchedTests(changed, texts).map((path) => path.replace(/\/a\..*/, ''));
 
-test('a change touches the tests of its folder, and those that import it', (t) => {
+test('a source change selects the tests in the matching folder, and those that import the file', (t) => {
   t.deepEqual(touched('src/etcd/locks/wait-queue.ts'), ['etcd']);
   t.deepEqual(touched('src/etcd/limits.ts'), ['etcd', 'lab/text']);
   t.deepEqual(touched('src/cli/main.ts'), ['cli/bench', 'cli/chi']);
@@ -30,13 +33,13 @@ test('a change touches the tests of its folder, and those that import it', (t) =
   t.deepEqual(touched('test/cli/chi/removed.soak.test.ts'), ['cli/chi']);
 });
 
-test('a file of the tests touches all that use it, also through others', (t) => {
+test('a change to a test helper selects all tests that use it, directly or indirectly', (t) => {
   t.deepEqual(touched('test/support/until.ts'), ['etcd']);
   t.deepEqual(touched('test/support/fixtures/any.ts'), ['etcd']);
   t.deepEqual(touched('test/etcd/fixtures/program.ts'), ['cli/chi', 'etcd']);
 });
 
-test('a file without a known place touches all tests, and a setting of the linter none', (t) => {
+test('a change to an unmapped or widely used file selects all tests, and one to biome.json selects none', (t) => {
   const unknown = [
     'src/new/a.ts',
     'src/base/errors.ts',
@@ -49,7 +52,7 @@ test('a file without a known place touches all tests, and a setting of the linte
   t.deepEqual(touched('biome.json'), []);
 });
 
-test('a change of the build touches the applications of Next.js and Nitro', (t) => {
+test('a change to the build selects the Next.js and Nitro application tests', (t) => {
   const applications = ['package/next.soak.test.ts', 'package/nitro.soak.test.ts'];
   const withThem = new Map([...texts, ...applications.map((path) => [path, ''])]);
   const changes = ['build.js', 'build/embedded.js', 'package.json', 'src/built-file.ts'];
@@ -65,7 +68,7 @@ test('a change of the build touches the applications of Next.js and Nitro', (t) 
   }
 });
 
-test('a change of a file that has a mutant touches the mutants and the generated programs', (t) => {
+test('a change to a file that has a mutant selects the mutation tests and the generated programs', (t) => {
   const models = ['etcd/simulated-seeds.soak', 'generated/embedded.both', 'mutation/mutants'];
   const all = new Map(testPaths().map((path) => [path, '']));
   const mutated = mutants.flatMap(({ edits }) => edits.map(({ file }) => `src/${file}`));
@@ -80,7 +83,7 @@ test('a change of a file that has a mutant touches the mutants and the generated
   }
 });
 
-test('every row of the table counts, also after another one that fits', (t) => {
+test('a path that matches several rows of the testedBy table selects the tests of all of them', (t) => {
   const all = new Map(testPaths().map((path) => [path, '']));
 
   const found = touchedTests(['docs/internals/mutation-tests.json'], all);
@@ -88,7 +91,7 @@ test('every row of the table counts, also after another one that fits', (t) => {
   t.true(found.includes('mutation/mutants.test.ts') && found.includes('docs/docs.both.test.ts'));
 });
 
-test('the table of what a change touches names only folders that exist', (t) => {
+test('the testedBy table names only paths that exist', (t) => {
   const tests = testPaths().map((path) => `${path}/`);
   const exists = (start) => {
     const [, folder, name] = /^(.*\/)?(.*)$/.exec(start);

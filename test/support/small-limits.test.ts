@@ -1,3 +1,7 @@
+/**
+ * Tests `drawLimits()`, which uses a seed to replace a random subset of internal limits with tiny
+ * values, so that small tests reach them.
+ */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { drawLimits, type SmallValues } from './small-limits.js';
@@ -6,7 +10,7 @@ const defaults = { pageKeys: 1_000, windowBytes: 65_536 };
 const small: SmallValues<typeof defaults> = { pageKeys: [1, 2], windowBytes: [64] };
 const seeds = Array.from({ length: 100 }, (_, at) => at + 1);
 
-test('seeds make every subset of the limits small, with each of the listed values', (t) => {
+test('100 seeds produce every combination of default and small values', (t) => {
   const drawn = seeds.map((seed) => Object.values(drawLimits(new Prng(seed), defaults, small)));
 
   const kinds = [...new Set(drawn.map(String))].sort();
@@ -14,7 +18,7 @@ test('seeds make every subset of the limits small, with each of the listed value
   t.deepEqual(kinds, ['1,64', '1,65536', '1000,64', '1000,65536', '2,64', '2,65536']);
 });
 
-test('a new limit changes neither the other limits of a seed nor its later draws', (t) => {
+test("adding a limit changes neither a seed's other limits nor its later random numbers", (t) => {
   for (const seed of seeds) {
     const prng = new Prng(seed);
 
@@ -29,7 +33,7 @@ test('a new limit changes neither the other limits of a seed nor its later draws
   }
 });
 
-test('a limit without small values is rejected', (t) => {
+test('drawLimits() throws for a limit that has no list of small values', (t) => {
   const draw = () => drawLimits(new Prng(1), defaults, { pageKeys: [1] });
 
   t.throws(draw, {

@@ -1,4 +1,7 @@
-/** Each internal bound is a parameter that seeds make tiny, or is listed as fixed (`bounds.ts`). */
+/**
+ * Tests that every internal limit is either a parameter that randomized tests make tiny, or is
+ * listed as fixed in `bounds.ts`, and that the limits that users can reach are documented.
+ */
 
 import { readFileSync } from 'node:fs';
 import test from 'ava';
@@ -48,7 +51,7 @@ function isOnPage(words: string, value: number): boolean {
   return lines.some((line) => line.includes(words) && figure.test(line));
 }
 
-test('a constant named …Max is listed as fixed, with a reason', (t) => {
+test('every constant named …Max is listed in bounds.ts, and the list has no outdated entry', (t) => {
   const rows = [...listed, ...Object.keys(promised)];
   const names = [...constants.keys()];
 

@@ -1,4 +1,7 @@
-/** The rules in docs/internals/tests.md and ci.md that are not about the text of a source file. */
+/**
+ * Tests the project conventions from docs/internals/tests.md and ci.md that are not about the text
+ * of a source file.
+ */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
@@ -38,7 +41,7 @@ test('every module is in the code map of ARCHITECTURE.md', (t) => {
   t.deepEqual(missing, []);
 });
 
-test('package.json and tsconfig.json have the entries of build/entries.js', (t) => {
+test('package.json and tsconfig.json list the same entry points as build/entries.js', (t) => {
   const { status, stderr } = spawnSync(process.execPath, ['build/write-entries.js', '--check']);
 
   t.deepEqual([status, String(stderr)], [0, '']);
@@ -66,7 +69,7 @@ const storedChecksums = {
   'f8e6013-submitted': '5eb254cb3dd5795b',
 };
 
-/** Of the names and bytes of all files below a folder. */
+/** Returns a checksum of the names and contents of all files below a folder. */
 function checksumOf(folder: URL): string {
   const hash = createHash('sha256');
   const paths = readdirSync(folder, { recursive: true }).map((path) => path.replaceAll('\\', '/'));
@@ -77,8 +80,8 @@ function checksumOf(folder: URL): string {
   return hash.digest('hex').slice(0, 16);
 }
 
-// Files that today's code has written would open, and prove nothing about an earlier release.
-test('what the releases have stored is never changed or regenerated', (t) => {
+// Regenerated files would open trivially, and prove nothing about an earlier release.
+test('the stored data of earlier releases in test/releases/stored/ still has its original checksums', (t) => {
   const found = foldersIn('test/releases/stored/').map((folder) => [
     folder.split('/').at(-2),
     checksumOf(new URL(folder, root)),

@@ -1,6 +1,8 @@
 /**
- * The rules of the project that a compiler and a linter do not hold: who may import whom, where
- * clocks, chance and waiting may be, and how a file is named and begins. Style is in biome.json.
+ * Tests the source code conventions that the compiler and the linter cannot enforce: which modules
+ * may import which, where real clocks, randomness and asynchronous code are allowed, and how files
+ * are named and begin. The later tests check the rules themselves on samples. Formatting rules are
+ * in biome.json.
  */
 
 import test from 'ava';
@@ -8,7 +10,7 @@ import * as rules from './rules.js';
 import { importsOf, parseSource, readSources, type SourceFile } from './source.js';
 import { importTable } from './tables.js';
 
-/** The one clock, the timer of a live node, and the trial of the timers that `simulate` takes. */
+/** The files that may use real clocks and timers directly. */
 const ownClocks = [
   'src/features/shared/ambient.ts',
   'src/base/time/clock.ts',
@@ -19,7 +21,7 @@ const ownClocks = [
   'src/lab/test/ambient/self-check.ts',
 ];
 
-/** Seeds that nobody has given, and the name of a file that nobody may guess. */
+/** The files that may use real randomness, for default seeds and unguessable names. */
 const ownChance = [
   'src/base/system/node-sockets.ts',
   'src/base/system/node-system.ts',
@@ -33,7 +35,7 @@ const ownChance = [
 const isTestSimulator = (path: string): boolean =>
   /^test\/lab\/sim\/(?:sharing|ownership|directories|system)\//.test(path);
 
-/** Code that also runs under virtual time: it does all its work in the call. */
+/** Code that also runs in virtual time, and therefore must not defer any work. */
 const isPure = (path: string): boolean =>
   isTestSimulator(path) ||
   (/^src\/(?:raft|network|storage|lab\/sim)\//.test(path) && !path.startsWith('src/network/live/'));
@@ -65,38 +67,43 @@ interface Held {
 
 const held: readonly Held[] = [
   {
-    title: 'a module imports the modules in its row of the table, and no others',
+    title: 'each module imports only what its row in the import table allows',
     rule: rules.importsFollow(importTable),
     where: isCode,
   },
   {
-    title: 'time comes from a Clock',
+    title: 'source code gets time and timers only through a Clock',
     rule: rules.noOwnClock,
     where: (path) => isProduct(path) && !ownClocks.includes(path),
   },
   {
-    title: 'chance comes from a Prng',
+    title: 'source code gets random numbers only through a Prng',
     rule: rules.noOwnChance,
     where: (path) => isProduct(path) && !ownChance.includes(path),
   },
   {
-    title: 'what differs between systems is a fact of base/runtime/platform.ts',
+    title: 'only base/runtime/platform.ts checks which platform the code runs on',
     rule: rules.noOwnPlatform,
     where: (path) => isProduct(path) && path !== 'src/base/runtime/platform.ts',
   },
   {
-    title: 'nothing depends on the class, the timing or the settled results of the global Promise',
+    title: 'source code avoids uses of the global Promise that break if a library replaces it',
     rule: rules.noGlobalPromise,
     where: isProduct,
   },
-  { title: 'pure modules do their work in the call', rule: rules.noLater, where: isPure },
   {
-    title: 'the core and the loop of a replica never wait',
+    title:
+      'modules that run in virtual time never defer work with nextTick, setImmediate or microtasks',
+    rule: rules.noLater,
+    where: isPure,
+  },
+  {
+    title: 'the Raft core and the replica loop use no promises or await',
     rule: rules.noPromise,
     where: isSynchronous,
   },
   {
-    title: 'a file begins with a comment',
+    title: 'every source file begins with a comment',
     rule: rules.beginsWithComment,
     where: isProduct,
   },
@@ -113,7 +120,7 @@ for (const { title, rule, where } of held) {
   });
 }
 
-test('the rules cover the whole project', (t) => {
+test("the scan finds the project's files, skips build output, and applies each rule to at least one file", (t) => {
   for (const path of [
     'src/base/errors.ts',
     'src/raft/index.ts',
@@ -139,10 +146,10 @@ function count(rule: rules.Rule, text: string, path = 'src/raft/sample.ts'): num
   return rule(parseSource(path, text)).length;
 }
 
-/** Breaks a rule at will, without a file that does. */
+/** Builds the text of a sample file from its lines. */
 const lines = (...text: string[]): string => `${text.join('\n')}\n`;
 
-test('the import table is enforced, types and values apart', (t) => {
+test('the import rule reports forbidden imports, and distinguishes type-only imports', (t) => {
   const rule = rules.importsFollow({
     raft: [],
     storage: ['raft (types)', 'base/errors'],
@@ -187,7 +194,7 @@ test('in src/, only cluster/ imports old-formats/, including for types', (t) => 
   t.deepEqual([...new Set(importers)], ['cluster']);
 });
 
-test('clocks, chance and waiting are found in code, not in words about them', (t) => {
+test('the clock, randomness and async rules report uses in code, but not in comments or strings', (t) => {
   for (const text of [
     'Date.now()',
     'new Date()',
@@ -210,7 +217,7 @@ test('clocks, chance and waiting are found in code, not in words about them', (t
   t.is(count(rules.noPromise, 'const awaited = promise; // never await'), 0);
 });
 
-test('a missing first comment and a vague name are found', (t) => {
+test('a file without a header comment, and a vague name such as utils, are reported', (t) => {
   t.is(count(rules.beginsWithComment, lines('#!/usr/bin/env node', '/** A job. */')), 0);
   t.is(count(rules.beginsWithComment, lines(`import './a.js';`, '/** A job. */')), 1);
   for (const path of ['src/utils.ts', 'src/common/log.ts', 'src/raft/log-manager.ts']) {
@@ -221,7 +228,7 @@ test('a missing first comment and a vague name are found', (t) => {
   }
 });
 
-test('the contents of comments, strings and regular expressions are distinguished from code', (t) => {
+test('parseSource() distinguishes code from comments, strings and regular expressions', (t) => {
   const source: SourceFile = parseSource(
     'src/raft/sample.ts',
     lines(
@@ -244,7 +251,7 @@ test('the contents of comments, strings and regular expressions are distinguishe
   t.false(source.code.includes('import\n'));
 });
 
-test('imports are found with their line numbers', (t) => {
+test('importsOf() lists imports and re-exports with their line numbers', (t) => {
   const text = lines(
     '/** import { no } from "./no.js"; */',
     `import type { A } from './a.js';`,

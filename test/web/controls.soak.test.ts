@@ -1,6 +1,6 @@
 /**
- * Tests in a browser that the controls of the Cluster view do what they show: once per double
- * click, and never on the basis of a past moment.
+ * Tests the controls of the dashboard's Cluster view in a browser. A double click must act only
+ * once, and no control may change the cluster while the timeline shows the past.
  */
 import type { Locator, Page } from 'playwright-core';
 import { pageOfFile, withBrowser } from './browser.js';
@@ -55,26 +55,29 @@ withBrowser('a double click on Remove removes one node', async (t) => {
   t.deepEqual(cluster.nodes, ['n2', 'n3']);
 });
 
-withBrowser('a double click does not hit the button that replaces the first', async (t) => {
-  const { cluster, page } = await openLive(t, open, small);
-  const [one, other] = cluster.nodes.filter((id) => id !== cluster.leaderId);
-  cluster.isolate(one);
-  await cluster.pause(other);
-  const heals = page.getByRole('button', { name: /^Heal: / });
-  await heals.nth(1).waitFor();
-  const orders = await recordOrders(page);
+withBrowser(
+  'the second click of a double click does not activate a button that has replaced the first',
+  async (t) => {
+    const { cluster, page } = await openLive(t, open, small);
+    const [one, other] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+    cluster.isolate(one);
+    await cluster.pause(other);
+    const heals = page.getByRole('button', { name: /^Heal: / });
+    await heals.nth(1).waitFor();
+    const orders = await recordOrders(page);
 
-  await doubleClick(heals.first(), () => heals.nth(1).waitFor({ state: 'detached' }));
-  await doubleClick(page.getByRole('button', { name: 'Start clients' }), () =>
-    page.getByRole('button', { name: 'Stop clients' }).waitFor(),
-  );
-  await page.getByRole('button', { name: 'Help' }).dblclick();
+    await doubleClick(heals.first(), () => heals.nth(1).waitFor({ state: 'detached' }));
+    await doubleClick(page.getByRole('button', { name: 'Start clients' }), () =>
+      page.getByRole('button', { name: 'Stop clients' }).waitFor(),
+    );
+    await page.getByRole('button', { name: 'Help' }).dblclick();
 
-  t.deepEqual(await orders(), ['heal', 'load']);
-  t.true(await page.locator('#words').isVisible());
-});
+    t.deepEqual(await orders(), ['heal', 'load']);
+    t.true(await page.locator('#words').isVisible());
+  },
+);
 
-withBrowser('a double tap, and holding down Enter, each act once', async (t) => {
+withBrowser('a double tap, or holding down Enter, sends only one command', async (t) => {
   const { page } = await openLive(t, open, { ...small, browser: { hasTouch: true } });
   const orders = await recordOrders(page);
 
@@ -92,63 +95,72 @@ withBrowser('a double tap, and holding down Enter, each act once', async (t) => 
   t.deepEqual(await orders(), ['heal', 'isolate']);
 });
 
-withBrowser('in the past no control changes the cluster, and the header says so', async (t) => {
-  const { cluster, page } = await openLive(t, open, small);
-  cluster.link({ delayMs: 1 });
-  await page.getByRole('button', { name: /^Heal: / }).waitFor();
-  const orders = await recordOrders(page);
-  page.on('dialog', (dialog) => void dialog.accept());
-  await press(page, 'Pause playback');
-  await page.locator('body.past').waitFor();
+withBrowser(
+  'while the timeline shows the past, no control sends a command, and the header says "Viewing the past"',
+  async (t) => {
+    const { cluster, page } = await openLive(t, open, small);
+    cluster.link({ delayMs: 1 });
+    await page.getByRole('button', { name: /^Heal: / }).waitFor();
+    const orders = await recordOrders(page);
+    page.on('dialog', (dialog) => void dialog.accept());
+    await press(page, 'Pause playback');
+    await page.locator('body.past').waitFor();
 
-  const controls = ':is(#toolbar, #faults, #member-orders, #node-orders) button, #clients';
-  for (const button of await page.locator(controls).filter({ visible: true }).all()) {
-    await button.click({ force: true });
-  }
-  t.deepEqual(await orders(), []);
-  const ring = await page.locator('#ring').boundingBox();
-  await page.mouse.move(ring.x + 2, ring.y + ring.height / 2);
-  await page.mouse.down();
-  await page.mouse.move(ring.x + ring.width - 2, ring.y + ring.height / 2, { steps: 5 });
-  await page.mouse.up();
-  await page.getByRole('slider', { name: 'Playback speed' }).press('Home');
+    const controls = ':is(#toolbar, #faults, #member-orders, #node-orders) button, #clients';
+    for (const button of await page.locator(controls).filter({ visible: true }).all()) {
+      await button.click({ force: true });
+    }
+    t.deepEqual(await orders(), []);
+    const ring = await page.locator('#ring').boundingBox();
+    await page.mouse.move(ring.x + 2, ring.y + ring.height / 2);
+    await page.mouse.down();
+    await page.mouse.move(ring.x + ring.width - 2, ring.y + ring.height / 2, { steps: 5 });
+    await page.mouse.up();
+    await page.getByRole('slider', { name: 'Playback speed' }).press('Home');
 
-  t.deepEqual(await orders(), []);
-  t.is(await page.locator('#connection').textContent(), 'Viewing the past');
-  await press(page, 'Live');
-  await press(page, 'Heal all');
-  t.deepEqual(await orders(), ['heal']);
-  t.is(await page.locator('#connection').textContent(), 'Live');
-});
+    t.deepEqual(await orders(), []);
+    t.is(await page.locator('#connection').textContent(), 'Viewing the past');
+    await press(page, 'Live');
+    await press(page, 'Heal all');
+    t.deepEqual(await orders(), ['heal']);
+    t.is(await page.locator('#connection').textContent(), 'Live');
+  },
+);
 
-withBrowser('the console and the Store view return to the present', async (t) => {
-  const { page } = await openLive(t, open, small);
-  const live = page.locator('body:not(.past) #connection').getByText('Live', { exact: true });
+withBrowser(
+  'running a console command or opening the Store view returns the timeline to the present',
+  async (t) => {
+    const { page } = await openLive(t, open, small);
+    const live = page.locator('body:not(.past) #connection').getByText('Live', { exact: true });
 
-  await goToStart(page);
-  await run(page, 'set x 1');
-  await t.notThrowsAsync(live.waitFor());
+    await goToStart(page);
+    await run(page, 'set x 1');
+    await t.notThrowsAsync(live.waitFor());
 
-  await goToStart(page);
-  await press(page, 'Store');
-  await t.notThrowsAsync(live.waitFor());
-});
+    await goToStart(page);
+    await press(page, 'Store');
+    await t.notThrowsAsync(live.waitFor());
+  },
+);
 
-withBrowser('a linearizability check that is started in the past shows its result', async (t) => {
-  const { page } = await openLive(t, open, small);
-  await press(page, 'Start clients');
-  await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
-  await press(page, 'Stop clients');
-  await goToStart(page);
+withBrowser(
+  'a linearizability check that is started while viewing the past shows its result',
+  async (t) => {
+    const { page } = await openLive(t, open, small);
+    await press(page, 'Start clients');
+    await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
+    await press(page, 'Stop clients');
+    await goToStart(page);
 
-  await press(page, 'Check linearizability');
+    await press(page, 'Check linearizability');
 
-  await page.locator('#verdict.linearizable').waitFor();
-  t.regex(await page.locator('#verdict').textContent(), /^Linearizable: [\d,]+ calls? checked$/);
-  t.is(await page.locator('body.past').count(), 1);
-});
+    await page.locator('#verdict.linearizable').waitFor();
+    t.regex(await page.locator('#verdict').textContent(), /^Linearizable: [\d,]+ calls? checked$/);
+    t.is(await page.locator('body.past').count(), 1);
+  },
+);
 
-withBrowser('an error disappears when any later command succeeds', async (t) => {
+withBrowser('an error message disappears when any later command succeeds', async (t) => {
   const { page } = await openLive(t, open, { cluster: { size: 1, threads: 0 } });
 
   for (const [button, error, next] of [

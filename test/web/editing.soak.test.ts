@@ -1,6 +1,6 @@
 /**
- * Changing data in a browser, through the dashboard's console and its Store view. Each test checks
- * both what the page shows and what the store holds afterwards.
+ * Tests changing data in a browser, through the dashboard's console and its Store view. Each test
+ * checks both what the page shows and what the store holds afterwards.
  */
 import { Readable } from 'node:stream';
 import type { ExecutionContext } from 'ava';
@@ -27,7 +27,7 @@ async function show(
   return { cluster, page };
 }
 
-/** Runs a line in the console, and returns its output. A refusal begins with `refused: `. */
+/** Runs a line in the console, and returns its output. An error begins with `refused: `. */
 async function run(page: Page, line: string): Promise<string> {
   await page.getByRole('textbox', { name: 'Command' }).fill(line);
   await page.keyboard.press('Enter');
@@ -61,17 +61,20 @@ withBrowser('the console points to the mistake in mistyped JSON, and stores noth
   t.is(await cluster.get('x'), 'paid');
 });
 
-withBrowser('the console refuses an integer above 2^53, and says how to store it', async (t) => {
-  const { cluster, page } = await show(t, 'nodes');
+withBrowser(
+  'the console rejects an integer above 2^53, and suggests a notation that stores it exactly',
+  async (t) => {
+    const { cluster, page } = await show(t, 'nodes');
 
-  t.regex(await run(page, 'set x {"id": 9007199254740993}'), /^refused: .*9007199254740992/);
-  const refusal = await run(page, 'set x 9007199254740993');
-  t.false(await cluster.has('x'));
-  t.regex(await run(page, `set x ${/{"\$balsa".*}/.exec(refusal)?.[0]}`), /^OK/);
-  t.is(await cluster.get('x'), 9007199254740993n);
-});
+    t.regex(await run(page, 'set x {"id": 9007199254740993}'), /^refused: .*9007199254740992/);
+    const refusal = await run(page, 'set x 9007199254740993');
+    t.false(await cluster.has('x'));
+    t.regex(await run(page, `set x ${/{"\$balsa".*}/.exec(refusal)?.[0]}`), /^OK/);
+    t.is(await cluster.get('x'), 9007199254740993n);
+  },
+);
 
-withBrowser('the console takes a quoted key with spaces, and refuses it unquoted', async (t) => {
+withBrowser('the console accepts a key with spaces only if it is quoted', async (t) => {
   const { cluster, page } = await show(t, 'nodes');
 
   t.regex(await run(page, 'set my key 5'), /^refused: .*ambiguous/);
@@ -80,7 +83,7 @@ withBrowser('the console takes a quoted key with spaces, and refuses it unquoted
   t.deepEqual(await Readable.from(cluster.keys()).toArray(), ['my key', 'your key']);
 });
 
-withBrowser('a key that is set in the console keeps its TTL', async (t) => {
+withBrowser('overwriting a key in the console keeps its TTL', async (t) => {
   const { cluster, page } = await show(t, 'nodes');
   await cluster.set('session', 1, { ttlMs: hourMs });
   const before = await cluster.ttl('session');
@@ -89,17 +92,20 @@ withBrowser('a key that is set in the console keeps its TTL', async (t) => {
   t.true((await cluster.ttl('session')) <= before);
 });
 
-withBrowser('the console refuses to delete the keys of a queue or a cache', async (t) => {
-  const { cluster, page } = await show(t, 'nodes');
-  await openQueue(cluster, 'mails').add(1);
-  await openCache(cluster, 'pages', { bytesMax: 2 ** 20 }).set('a', 1);
-  const [job] = await Readable.from(cluster.keys({ prefix: 'balsa-queue/' })).toArray();
-  const [cached] = await Readable.from(cluster.keys({ prefix: 'balsa-cache/' })).toArray();
+withBrowser(
+  'the console does not allow deleting the internal keys of a queue or a cache',
+  async (t) => {
+    const { cluster, page } = await show(t, 'nodes');
+    await openQueue(cluster, 'mails').add(1);
+    await openCache(cluster, 'pages', { bytesMax: 2 ** 20 }).set('a', 1);
+    const [job] = await Readable.from(cluster.keys({ prefix: 'balsa-queue/' })).toArray();
+    const [cached] = await Readable.from(cluster.keys({ prefix: 'balsa-cache/' })).toArray();
 
-  t.regex(await run(page, `delete ${JSON.stringify(job)}`), /^refused: .*Queues panel/);
-  t.regex(await run(page, `delete ${JSON.stringify(cached)}`), /^refused: .*Caches panel/);
-  t.deepEqual([await cluster.has(job), await cluster.has(cached)], [true, true]);
-});
+    t.regex(await run(page, `delete ${JSON.stringify(job)}`), /^refused: .*Queues panel/);
+    t.regex(await run(page, `delete ${JSON.stringify(cached)}`), /^refused: .*Caches panel/);
+    t.deepEqual([await cluster.has(job), await cluster.has(cached)], [true, true]);
+  },
+);
 
 withBrowser('the console shows a Map and NaN as the Store view does', async (t) => {
   const { cluster, page } = await show(t, 'nodes');
@@ -112,49 +118,58 @@ withBrowser('the console shows a Map and NaN as the Store view does', async (t) 
   for (const text of shown) await button(page, text).waitFor();
 });
 
-withBrowser('an edited key keeps its type, and its deadline until that is changed', async (t) => {
-  const { cluster, page } = await show(t, 'store');
-  await cluster.set('code', '17', { ttlMs: hourMs });
-  const before = await cluster.ttl('code');
+withBrowser(
+  'an edited value keeps its type, and the key keeps its TTL unless the expiry is changed too',
+  async (t) => {
+    const { cluster, page } = await show(t, 'store');
+    await cluster.set('code', '17', { ttlMs: hourMs });
+    const before = await cluster.ttl('code');
 
-  await edit(page, 'code', '18');
-  await save(page);
-  t.is(await cluster.get('code'), '18');
-  t.true((await cluster.ttl('code')) <= before);
+    await edit(page, 'code', '18');
+    await save(page);
+    t.is(await cluster.get('code'), '18');
+    t.true((await cluster.ttl('code')) <= before);
 
-  await edit(page, 'code', '19');
-  await page.getByLabel('Expiry').selectOption('Expire after…');
-  await page.getByLabel('Seconds').fill('86400');
-  await save(page);
-  const ttlMs = await cluster.ttl('code');
-  t.true(ttlMs > hourMs && ttlMs <= 24 * hourMs);
+    await edit(page, 'code', '19');
+    await page.getByLabel('Expiry').selectOption('Expire after…');
+    await page.getByLabel('Seconds').fill('86400');
+    await save(page);
+    const ttlMs = await cluster.ttl('code');
+    t.true(ttlMs > hourMs && ttlMs <= 24 * hourMs);
 
-  await edit(page, 'code', '20');
-  await page.getByLabel('Expiry').selectOption('Never expire');
-  await save(page);
-  t.deepEqual([await cluster.get('code'), await cluster.ttl('code')], ['20', Infinity]);
-});
+    await edit(page, 'code', '20');
+    await page.getByLabel('Expiry').selectOption('Never expire');
+    await save(page);
+    t.deepEqual([await cluster.get('code'), await cluster.ttl('code')], ['20', Infinity]);
+  },
+);
 
-withBrowser('an edit of a key that has changed reports the conflict', async (t) => {
-  const { cluster, page } = await show(t, 'store');
-  await cluster.set('stock', 1);
-  const [value, problem] = [page.getByRole('textbox', { name: /^Value/ }), page.getByRole('alert')];
+withBrowser(
+  'saving an edit after another client has changed the key reports a conflict',
+  async (t) => {
+    const { cluster, page } = await show(t, 'store');
+    await cluster.set('stock', 1);
+    const [value, problem] = [
+      page.getByRole('textbox', { name: /^Value/ }),
+      page.getByRole('alert'),
+    ];
 
-  await edit(page, 'stock', '2');
-  await cluster.set('stock', 7);
-  await button(page, 'Save').click();
-  await problem.getByText(/has changed/).waitFor();
-  t.deepEqual([await value.inputValue(), await cluster.get('stock')], ['2', 7]);
+    await edit(page, 'stock', '2');
+    await cluster.set('stock', 7);
+    await button(page, 'Save').click();
+    await problem.getByText(/has changed/).waitFor();
+    t.deepEqual([await value.inputValue(), await cluster.get('stock')], ['2', 7]);
 
-  await button(page, 'Reload').click();
-  await problem.waitFor({ state: 'hidden' });
-  t.is(await value.inputValue(), '7');
-  await value.fill('8');
-  await save(page);
-  t.is(await cluster.get('stock'), 8);
-});
+    await button(page, 'Reload').click();
+    await problem.waitFor({ state: 'hidden' });
+    t.is(await value.inputValue(), '7');
+    await value.fill('8');
+    await save(page);
+    t.is(await cluster.get('stock'), 8);
+  },
+);
 
-withBrowser('a value that text cannot represent opens read-only', async (t) => {
+withBrowser('a value that cannot be represented as text opens read-only', async (t) => {
   const { cluster, page } = await show(t, 'store');
   await cluster.set('failure', new RangeError('far'));
 
@@ -179,7 +194,7 @@ withBrowser('the filter user/* lists the keys under user/', async (t) => {
   t.false(await button(page, 'Edit user/1').isVisible());
 });
 
-withBrowser('a double click or a second Enter on Retry retries one job', async (t) => {
+withBrowser('a double click or a second Enter on Retry retries only one job', async (t) => {
   const { cluster, page } = await show(t, 'store');
   const queue = openQueue(cluster, 'mails');
   for (const id of ['a', 'b', 'c', 'd']) await queue.add(0, { id, attemptsMax: 1 });
@@ -218,20 +233,23 @@ withBrowser('an error in the Store view disappears with the next action', async 
   t.is(await page.locator('#store-result').textContent(), '');
 });
 
-withBrowser('on a phone, each control of the Store view is at least 40 pixels', async (t) => {
-  const { cluster, page } = await show(t, 'store', { viewport: { width: 360, height: 740 } });
-  await cluster.set('user/1', 1);
-  await openQueue(cluster, 'mails').add(1);
-  await button(page, 'Pause queue mails').waitFor();
-  await button(page, 'user/').waitFor();
-  await edit(page, 'user/1', '2');
+withBrowser(
+  'on a phone, every control of the Store view is at least 40 pixels wide and high',
+  async (t) => {
+    const { cluster, page } = await show(t, 'store', { viewport: { width: 360, height: 740 } });
+    await cluster.set('user/1', 1);
+    await openQueue(cluster, 'mails').add(1);
+    await button(page, 'Pause queue mails').waitFor();
+    await button(page, 'user/').waitFor();
+    await edit(page, 'user/1', '2');
 
-  const small = await page
-    .locator('#store :is(button, input, select):visible')
-    .evaluateAll((all) =>
-      all
-        .filter(({ offsetWidth, offsetHeight }) => Math.min(offsetWidth, offsetHeight) < 40)
-        .map(({ outerHTML }) => outerHTML),
-    );
-  t.deepEqual(small, []);
-});
+    const small = await page
+      .locator('#store :is(button, input, select):visible')
+      .evaluateAll((all) =>
+        all
+          .filter(({ offsetWidth, offsetHeight }) => Math.min(offsetWidth, offsetHeight) < 40)
+          .map(({ outerHTML }) => outerHTML),
+      );
+    t.deepEqual(small, []);
+  },
+);

@@ -1,4 +1,4 @@
-/** The page of a live cluster, with its server. The page controls real nodes. */
+/** Tests the dashboard in a browser, connected to a running cluster whose nodes it controls. */
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -44,7 +44,7 @@ async function outOfSight(page: Page, parts: Readonly<Record<string, Locator>>):
   return names;
 }
 
-/** How much of the ring has the colour of a cut link. */
+/** Counts the pixels in the cluster diagram that have the color of a cut link. */
 const cutPixels = `(() => {
   const canvas = document.querySelector('#ring canvas');
   const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
@@ -53,64 +53,73 @@ const cutPixels = `(() => {
 })()`;
 
 for (const { words, heights } of [
-  // The bars of a browser leave 650 pixels of a screen that has 768.
+  // A browser's toolbars leave 650 pixels of a screen that is 768 pixels high.
   { words: [], heights: [768, 650] },
   { words: ['--nodes', '5'], heights: [768] },
 ]) {
   const command = ['balsa dashboard', ...words].join(' ');
-  withBrowser(`${command} starts with clients at work, and fits 1366×768`, async (t) => {
-    const page = await openCommand(t, words);
-    await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
-    await press(page, 'Crash leader');
-    await press(page, 'Check linearizability');
-    await page.locator('#verdict.linearizable').waitFor();
-    const buttons = [
-      ...['Crash leader', 'Isolate leader', 'Heal all', 'Transfer leadership', 'Run'],
-      'Crash leader in slow motion',
-      ...['Add node', 'Stop clients', 'Check linearizability'],
-    ].map((name) => [name, page.getByRole('button', { name, exact: true })] as const);
-    const parts = {
-      ...Object.fromEntries(buttons),
-      verdict: page.locator('#verdict'),
-      logs: page.locator('#logs'),
-      'the third line of the event log': page.locator('#events li').nth(2),
-    };
+  withBrowser(
+    `${command} starts with demo clients running, and its main controls fit a 1366×768 screen`,
+    async (t) => {
+      const page = await openCommand(t, words);
+      await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
+      await press(page, 'Crash leader');
+      await press(page, 'Check linearizability');
+      await page.locator('#verdict.linearizable').waitFor();
+      const buttons = [
+        ...['Crash leader', 'Isolate leader', 'Heal all', 'Transfer leadership', 'Run'],
+        'Crash leader in slow motion',
+        ...['Add node', 'Stop clients', 'Check linearizability'],
+      ].map((name) => [name, page.getByRole('button', { name, exact: true })] as const);
+      const parts = {
+        ...Object.fromEntries(buttons),
+        verdict: page.locator('#verdict'),
+        logs: page.locator('#logs'),
+        'the third line of the event log': page.locator('#events li').nth(2),
+      };
 
-    for (const height of heights) {
-      await page.setViewportSize({ width: 1366, height });
-      t.deepEqual(await outOfSight(page, parts), [], `at a height of ${height}`);
-    }
-  });
+      for (const height of heights) {
+        await page.setViewportSize({ width: 1366, height });
+        t.deepEqual(await outOfSight(page, parts), [], `at a height of ${height}`);
+      }
+    },
+  );
 }
 
-withBrowser('with a data directory there are disks to hurt, and no clients unasked', async (t) => {
-  const page = await openCommand(t, ['--data-dir', directoryOf(t)]);
+withBrowser(
+  'with --data-dir, the page offers disk faults and does not start the demo clients',
+  async (t) => {
+    const page = await openCommand(t, ['--data-dir', directoryOf(t)]);
 
-  await page.getByRole('textbox', { name: 'Command' }).fill('keys');
-  await press(page, 'Run');
+    await page.getByRole('textbox', { name: 'Command' }).fill('keys');
+    await press(page, 'Run');
 
-  await page.getByRole('log').getByText('No keys found.').waitFor();
-  t.true(await page.getByRole('button', { name: 'Start clients' }).isVisible());
-  t.true(await page.getByRole('group', { name: 'Disk fault' }).isVisible());
-});
+    await page.getByRole('log').getByText('No keys found.').waitFor();
+    t.true(await page.getByRole('button', { name: 'Start clients' }).isVisible());
+    t.true(await page.getByRole('group', { name: 'Disk fault' }).isVisible());
+  },
+);
 
-withBrowser('after a crash of the leader, the console asks a node that runs', async (t) => {
-  const { cluster, page } = await openLive(t, open);
-  const { leaderId } = cluster.status();
-  await page.getByRole('button', { name: /^n\d leader/ }).click();
-  await press(page, 'Crash');
-  await page.getByRole('button', { name: `Heal: ${leaderId} is down` }).waitFor();
+withBrowser(
+  'after the selected leader crashes, the console sends commands to a running node',
+  async (t) => {
+    const { cluster, page } = await openLive(t, open);
+    const { leaderId } = cluster.status();
+    await page.getByRole('button', { name: /^n\d leader/ }).click();
+    await press(page, 'Crash');
+    await page.getByRole('button', { name: `Heal: ${leaderId} is down` }).waitFor();
 
-  await page.getByRole('textbox', { name: 'Command' }).fill('set x 1');
-  await press(page, 'Run');
+    await page.getByRole('textbox', { name: 'Command' }).fill('set x 1');
+    await press(page, 'Run');
 
-  await page.getByRole('log').getByText('OK (revision').waitFor();
-  // Once as a fault in force, and once in the event log.
-  t.is(await page.getByText(`${leaderId} is down`).count(), 2);
-  t.false(await page.getByRole('group', { name: 'Disk fault' }).isVisible());
-});
+    await page.getByRole('log').getByText('OK (revision').waitFor();
+    // The text appears once as an active fault, and once in the event log.
+    t.is(await page.getByText(`${leaderId} is down`).count(), 2);
+    t.false(await page.getByRole('group', { name: 'Disk fault' }).isVisible());
+  },
+);
 
-withBrowser('a click kills the leader, and the page shows the next one', async (t) => {
+withBrowser('"Crash leader" stops the leader, and the page shows its successor', async (t) => {
   const { cluster, page } = await openLive(t, open);
   const { leaderId: first, currentTerm } = cluster.status();
 
@@ -158,7 +167,7 @@ withBrowser(
   },
 );
 
-withBrowser('the keyboard alone cuts a link', async (t) => {
+withBrowser('a link can be cut using only the keyboard', async (t) => {
   const { cluster, page } = await openLive(t, open);
 
   await page.getByRole('button', { name: 'n3', exact: true }).press('Enter');
@@ -169,7 +178,7 @@ withBrowser('the keyboard alone cuts a link', async (t) => {
 });
 
 withBrowser(
-  'the past of a live cluster can be seen, and Live returns to the present',
+  'the timeline shows earlier states of a running cluster, and Live returns to the present',
   async (t) => {
     const { cluster, page } = await openLive(t, open);
     const { leaderId, currentTerm } = cluster.status();
@@ -202,7 +211,7 @@ withBrowser('the console queries a node, and shows the response as plain text', 
   t.is(await page.locator('img').count(), 0);
 });
 
-withBrowser('a watch at the console shows each change', async (t) => {
+withBrowser('a watch started in the console reports a change in the event log', async (t) => {
   const { cluster, page } = await openLive(t, open);
   await page.getByRole('textbox', { name: 'Command' }).fill('watch x');
   await press(page, 'Run');
@@ -227,29 +236,32 @@ withBrowser('the page shows whether the history that clients saw was linearizabl
   t.pass();
 });
 
-withBrowser('buttons add, promote and remove nodes, and a rejection is reported', async (t) => {
-  await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
-  const page = await open(t);
-  await page.goto((await dashboard(cluster)).url);
-  page.on('dialog', (dialog) => void dialog.accept());
-  const settled = (): Promise<void> =>
-    page.locator('#status-text:empty').waitFor({ state: 'attached' });
+withBrowser(
+  'buttons add, promote and remove nodes, and removing the last voter shows an error',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
+    const page = await open(t);
+    await page.goto((await dashboard(cluster)).url);
+    page.on('dialog', (dialog) => void dialog.accept());
+    const settled = (): Promise<void> =>
+      page.locator('#status-text:empty').waitFor({ state: 'attached' });
 
-  await press(page, 'Add learner');
-  await page.getByRole('button', { name: /^n2 learner/ }).click();
-  await settled();
-  await press(page, 'Promote n2');
-  await settled();
-  t.deepEqual(cluster.status().configuration.voters, ['n1', 'n2']);
-  await press(page, 'Remove n2');
-  await page.getByRole('button', { name: 'n2 was removed' }).waitFor();
-  await settled();
-  // The chosen node is gone, so the first one is chosen.
-  await press(page, 'Remove n1');
+    await press(page, 'Add learner');
+    await page.getByRole('button', { name: /^n2 learner/ }).click();
+    await settled();
+    await press(page, 'Promote n2');
+    await settled();
+    t.deepEqual(cluster.status().configuration.voters, ['n1', 'n2']);
+    await press(page, 'Remove n2');
+    await page.getByRole('button', { name: 'n2 was removed' }).waitFor();
+    await settled();
+    // The chosen node is gone, so the first one is chosen.
+    await press(page, 'Remove n1');
 
-  await page.locator('#status.refused').getByText(/voter/).waitFor();
-  t.deepEqual(cluster.nodes, ['n1']);
-});
+    await page.locator('#status.refused').getByText(/voter/).waitFor();
+    t.deepEqual(cluster.nodes, ['n1']);
+  },
+);
 
 withBrowser('a lost connection is reported, and the page reconnects', async (t) => {
   const { page } = await openLive(t, open);
@@ -266,92 +278,104 @@ withBrowser('a lost connection is reported, and the page reconnects', async (t) 
   t.pass();
 });
 
-withBrowser('a read-only page offers no way to make changes, and shows keys as text', async (t) => {
-  const dataDir = directoryOf(t);
-  const cluster = await steadyCluster({ dataDir });
-  t.teardown(() => cluster.close());
-  await cluster.set('<b id="bold">', '<img id="picture">');
-  cluster.link({ delayMs: 1 });
+withBrowser(
+  'a read-only page offers no way to make changes, and escapes HTML in keys',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const cluster = await steadyCluster({ dataDir });
+    t.teardown(() => cluster.close());
+    await cluster.set('<b id="bold">', '<img id="picture">');
+    cluster.link({ delayMs: 1 });
 
-  const page = await openCommand(t, ['--data-dir', dataDir]);
-  await page.locator('#faults li').waitFor();
-  await page.getByLabel('Command').fill('keys');
-  await page.keyboard.press('Enter');
-  await page.getByText(`${JSON.stringify('<b id="bold">')} = `).waitFor();
+    const page = await openCommand(t, ['--data-dir', dataDir]);
+    await page.locator('#faults li').waitFor();
+    await page.getByLabel('Command').fill('keys');
+    await page.keyboard.press('Enter');
+    await page.getByText(`${JSON.stringify('<b id="bold">')} = `).waitFor();
 
-  const offered = await page.locator(':is(#toolbar, main) button:visible').allTextContents();
-  t.deepEqual(
-    offered.filter((text) => !/^\s*n\d|^\s*\d/.test(text)),
-    ['Run'],
-  );
-  t.false(await page.locator('#dial').isVisible());
-  t.is(await page.locator('#bold, #picture').count(), 0);
-  t.is(await page.locator('#connection').textContent(), 'Live (read-only)');
-});
+    const offered = await page.locator(':is(#toolbar, main) button:visible').allTextContents();
+    t.deepEqual(
+      offered.filter((text) => !/^\s*n\d|^\s*\d/.test(text)),
+      ['Run'],
+    );
+    t.false(await page.locator('#dial').isVisible());
+    t.is(await page.locator('#bold, #picture').count(), 0);
+    t.is(await page.locator('#connection').textContent(), 'Live (read-only)');
+  },
+);
 
-withBrowser('one click shows an election in slow motion, and one click ends it', async (t) => {
-  await using cluster = await createCluster();
-  const page = await open(t);
-  await page.goto((await dashboard(cluster)).url);
-  const button = page.getByRole('button', { name: 'Crash leader in slow motion' });
-  await page.getByRole('heading', { name: /is the leader/ }).waitFor();
+withBrowser(
+  '"Crash leader in slow motion" shows a whole election, and "Back to normal speed" ends slow motion',
+  async (t) => {
+    await using cluster = await createCluster();
+    const page = await open(t);
+    await page.goto((await dashboard(cluster)).url);
+    const button = page.getByRole('button', { name: 'Crash leader in slow motion' });
+    await page.getByRole('heading', { name: /is the leader/ }).waitFor();
 
-  await button.click();
+    await button.click();
 
-  await page.locator('#toolbar.slow').getByText('Slow motion: 500 ms per message').waitFor();
-  // A node that is notified of the crash skips the pre-vote, so this shows that a timer ran out.
-  await page.locator('.node[data-condition="pre-candidate"]').first().waitFor();
-  t.is(await button.getAttribute('aria-disabled'), 'true');
-  await page.getByRole('heading', { name: /is the leader/ }).waitFor();
-  t.regex(
-    await page.locator('#events').textContent(),
-    /is down.*started an election.*became leader/,
-  );
+    await page.locator('#toolbar.slow').getByText('Slow motion: 500 ms per message').waitFor();
+    // A node that is notified of the crash skips the pre-vote, so this shows that a timer ran out.
+    await page.locator('.node[data-condition="pre-candidate"]').first().waitFor();
+    t.is(await button.getAttribute('aria-disabled'), 'true');
+    await page.getByRole('heading', { name: /is the leader/ }).waitFor();
+    t.regex(
+      await page.locator('#events').textContent(),
+      /is down.*started an election.*became leader/,
+    );
 
-  // A second election needs the first leader, so the button restarts it.
-  await button.click();
-  await page.locator('#events').getByText('is no longer down').waitFor();
-  await page.locator('#events li', { hasText: 'became leader' }).nth(1).waitFor();
-  await press(page, 'Back to normal speed');
-  await page.locator('#toolbar:not(.slow)').waitFor();
-  t.is(cluster.hopMs, 0);
-});
+    // A second election needs the first leader, so the button restarts it.
+    await button.click();
+    await page.locator('#events').getByText('is no longer down').waitFor();
+    await page.locator('#events li', { hasText: 'became leader' }).nth(1).waitFor();
+    await press(page, 'Back to normal speed');
+    await page.locator('#toolbar:not(.slow)').waitFor();
+    t.is(cluster.hopMs, 0);
+  },
+);
 
-withBrowser('the speed control runs from slow on the left to normal on the right', async (t) => {
-  const { cluster, page } = await openLive(t, open);
-  const slider = page.getByRole('slider', { name: 'Speed' });
+withBrowser(
+  'the speed slider goes from slowest on the left to normal speed on the right',
+  async (t) => {
+    const { cluster, page } = await openLive(t, open);
+    const slider = page.getByRole('slider', { name: 'Speed' });
 
-  await slider.press('Home');
-  await page.locator('#toolbar.slow').waitFor();
-  t.is(cluster.hopMs, 2_000);
-  await slider.press('End');
-  await page.locator('#toolbar:not(.slow)').waitFor();
-  t.is(cluster.hopMs, 0);
+    await slider.press('Home');
+    await page.locator('#toolbar.slow').waitFor();
+    t.is(cluster.hopMs, 2_000);
+    await slider.press('End');
+    await page.locator('#toolbar:not(.slow)').waitFor();
+    t.is(cluster.hopMs, 0);
 
-  for (let count = 0; count < 4; count += 1) await slider.press('ArrowLeft');
-  await until(() => cluster.hopMs === 500);
-  t.is(await slider.inputValue(), '2');
-});
+    for (let count = 0; count < 4; count += 1) await slider.press('ArrowLeft');
+    await until(() => cluster.hopMs === 500);
+    t.is(await slider.inputValue(), '2');
+  },
+);
 
-withBrowser('the event log has the space of the empty console, and shows its end', async (t) => {
-  const { cluster, page } = await openLive(t, open);
-  const heightOf = async (id: string) => (await page.locator(id).boundingBox())?.height ?? 0;
-  const before = await heightOf('#events');
-  t.true(before > 4 * (await heightOf('#console')));
+withBrowser(
+  'the event log uses the space of the empty console, and scrolls to its latest entry',
+  async (t) => {
+    const { cluster, page } = await openLive(t, open);
+    const heightOf = async (id: string) => (await page.locator(id).boundingBox())?.height ?? 0;
+    const before = await heightOf('#events');
+    t.true(before > 4 * (await heightOf('#console')));
 
-  await page.getByRole('textbox', { name: 'Command' }).fill('watch x');
-  await press(page, 'Run');
-  await page.getByRole('log').getByText('Watching x').waitFor();
-  for (let value = 1; value <= 30; value += 1) await cluster.set('x', value);
-  const last = page.locator('#events li:last-child:not(.later)', { hasText: 'x = 30' });
-  await last.waitFor();
+    await page.getByRole('textbox', { name: 'Command' }).fill('watch x');
+    await press(page, 'Run');
+    await page.getByRole('log').getByText('Watching x').waitFor();
+    for (let value = 1; value <= 30; value += 1) await cluster.set('x', value);
+    const last = page.locator('#events li:last-child:not(.later)', { hasText: 'x = 30' });
+    await last.waitFor();
 
-  t.true((await heightOf('#events')) < before);
-  const [list, line] = [await page.locator('#events').boundingBox(), await last.boundingBox()];
-  t.true(line.y + line.height <= list.y + list.height + 1);
-});
+    t.true((await heightOf('#events')) < before);
+    const [list, line] = [await page.locator('#events').boundingBox(), await last.boundingBox()];
+    t.true(line.y + line.height <= list.y + list.height + 1);
+  },
+);
 
-withBrowser('the help, which fills a phone, has a button that closes it', async (t) => {
+withBrowser('on a phone, the help panel can be closed with its Close button', async (t) => {
   const page = await openCommand(t, []);
   await page.setViewportSize({ width: 360, height: 740 });
   await press(page, 'Help');
@@ -361,7 +385,7 @@ withBrowser('the help, which fills a phone, has a button that closes it', async 
   t.false(await page.locator('#words').isVisible());
 });
 
-withBrowser('the file that --open passes to the browser leads to the dashboard', async (t) => {
+withBrowser('the file that --open passes to the browser redirects to the dashboard', async (t) => {
   const folder = directoryOf(t);
   const record = join(folder, 'record');
   for (const opener of ['xdg-open', 'open']) {

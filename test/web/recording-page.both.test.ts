@@ -1,5 +1,6 @@
 /**
- * The page of a cluster with a recording that has ended. `live-page.test.ts` has a live cluster.
+ * Tests the dashboard in a browser when it plays back a finished recording.
+ * `live-page.soak.test.ts` covers a running cluster.
  */
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
@@ -23,7 +24,7 @@ async function headlineIs(page: Page, text: string): Promise<void> {
   await page.getByRole('heading', { name: text, exact: true }).waitFor();
 }
 
-withBrowser('scrubbing back shows who led then, and in which term', async (t) => {
+withBrowser('moving the timeline back shows the leader and term of that moment', async (t) => {
   const page = await open(t);
   await showRecording(page, sampleRecording());
 
@@ -37,7 +38,7 @@ withBrowser('scrubbing back shows who led then, and in which term', async (t) =>
 });
 
 soakWithBrowser(
-  'the keys step through the recording, and a sentence leads to its moment',
+  'the keyboard steps through the recording, and activating an event jumps to its time',
   async (t) => {
     const page = await open(t);
     await showRecording(page, sampleRecording());
@@ -57,7 +58,7 @@ soakWithBrowser(
 );
 
 soakWithBrowser(
-  'entries that differ from the leader’s log are also described in words',
+  'log entries that differ from the leader’s log are also described in text',
   async (t) => {
     const page = await open(t);
     await showRecording(page, sampleRecording());
@@ -73,7 +74,7 @@ soakWithBrowser(
   },
 );
 
-withBrowser('hostile keys, names and titles stay text', async (t) => {
+withBrowser('HTML in keys, fault names and the title is escaped', async (t) => {
   const page = await open(t);
   const hostile = '</script><img src=x onerror="document.title=\'bad\'"><script>a()</script>';
   const { nodes, events } = sampleRecording(`set ${hostile} 1`);
@@ -91,7 +92,7 @@ withBrowser('hostile keys, names and titles stay text', async (t) => {
 });
 
 soakWithBrowser(
-  'scrubbing shows the members of each moment, and their names stay text',
+  'moving the timeline shows the members of each moment, and HTML in their names is escaped',
   async (t) => {
     const page = await open(t);
     const name = '<img src=x>';
@@ -117,7 +118,7 @@ soakWithBrowser(
   },
 );
 
-soakWithBrowser('sixteen nodes do not touch each other, even on a phone', async (t) => {
+soakWithBrowser('sixteen nodes are drawn without overlapping, even on a phone', async (t) => {
   const page = await open(t, { viewport: { width: 360, height: 740 } });
   const nodes = Array.from({ length: 16 }, (_, position) => `n${position + 1}`);
   const members = membersAt(0, nodes, { voters: nodes.slice(0, 9), learners: nodes.slice(9) });
@@ -156,77 +157,80 @@ soakWithBrowser('nothing is cut off on a narrow screen', async (t) => {
   t.is(await page.evaluate<number>('document.documentElement.scrollWidth'), 360);
 });
 
+soakWithBrowser('Save downloads a single HTML file that plays the recording offline', async (t) => {
+  const page = await open(t, { acceptDownloads: true });
+  const recording = sampleRecording('set </script> 1');
+  await showRecording(page, recording);
+
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Save' }).click(),
+  ]);
+  const text = readFileSync(await download.path(), 'utf8');
+  const offline = await open(t, { offline: true });
+  await offline.setContent(text);
+  await scrubTo(offline, 10_600);
+
+  await headlineIs(offline, 'n1 is the leader in term 5.');
+  t.is(download.suggestedFilename(), 'seats.html');
+  t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
+});
+
 soakWithBrowser(
-  'a saved recording is one file, which shows the same without a network',
+  'a recording can be opened from a JSON or HTML file, and an invalid file is rejected',
   async (t) => {
-    const page = await open(t, { acceptDownloads: true });
-    const recording = sampleRecording('set </script> 1');
-    await showRecording(page, recording);
+    const page = await open(t);
+    const recording: Recording = { ...sampleRecording(), title: 'from a file' };
+    const { title, nodes, events } = recording;
+    const damaged = JSON.stringify({ ...recording, events: [{ at: 0, kind: 'log', id: 'n1' }] });
+    const files = {
+      json: JSON.stringify(recording),
+      html: htmlOf(recording),
+      // The names under which earlier releases saved it.
+      earlier: JSON.stringify({ film: { title, nodes, shots: events }, isLive: false }),
+      txt: 'no recording',
+      damaged,
+    };
+    const choose = async (type: keyof typeof files): Promise<void> => {
+      const buffer = Buffer.from(files[type]);
+      const file = { name: `x.${type}`, mimeType: 'text/plain', buffer };
+      await page.getByLabel('Recording file').setInputFiles(file);
+    };
 
-    const [download] = await Promise.all([
-      page.waitForEvent('download'),
-      page.getByRole('button', { name: 'Save' }).click(),
-    ]);
-    const text = readFileSync(await download.path(), 'utf8');
-    const offline = await open(t, { offline: true });
-    await offline.setContent(text);
-    await scrubTo(offline, 10_600);
+    for (const type of ['json', 'html', 'earlier'] as const) {
+      await showRecording(page, sampleRecording());
+      await choose(type);
+      await page.getByRole('heading', { name: 'from a file' }).waitFor();
+    }
+    for (const type of ['txt', 'damaged'] as const) {
+      await choose(type);
+      await page.getByText(`x.${type} is not a cluster recording.`).waitFor();
+    }
 
-    await headlineIs(offline, 'n1 is the leader in term 5.');
-    t.is(download.suggestedFilename(), 'seats.html');
-    t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
+    t.is(page.url(), address);
   },
 );
 
-soakWithBrowser('a recording is opened from a file, and any other file is rejected', async (t) => {
-  const page = await open(t);
-  const recording: Recording = { ...sampleRecording(), title: 'from a file' };
-  const { title, nodes, events } = recording;
-  const damaged = JSON.stringify({ ...recording, events: [{ at: 0, kind: 'log', id: 'n1' }] });
-  const files = {
-    json: JSON.stringify(recording),
-    html: htmlOf(recording),
-    // The names under which earlier releases saved it.
-    earlier: JSON.stringify({ film: { title, nodes, shots: events }, isLive: false }),
-    txt: 'no recording',
-    damaged,
-  };
-  const choose = async (type: keyof typeof files): Promise<void> => {
-    const buffer = Buffer.from(files[type]);
-    const file = { name: `x.${type}`, mimeType: 'text/plain', buffer };
-    await page.getByLabel('Recording file').setInputFiles(file);
-  };
-
-  for (const type of ['json', 'html', 'earlier'] as const) {
+soakWithBrowser(
+  'a recording has a playback speed slider, but no buttons that inject faults',
+  async (t) => {
+    const page = await open(t);
     await showRecording(page, sampleRecording());
-    await choose(type);
-    await page.getByRole('heading', { name: 'from a file' }).waitFor();
-  }
-  for (const type of ['txt', 'damaged'] as const) {
-    await choose(type);
-    await page.getByText(`x.${type} is not a cluster recording.`).waitFor();
-  }
+    const slider = page.getByRole('slider', { name: 'Playback speed' });
 
-  t.is(page.url(), address);
-});
+    await slider.press('Home');
+    await page.getByText('Slow motion: 1,000× slower').waitFor();
+    await slider.press('End');
+    await page.getByText('Fast forward: 10× faster').waitFor();
 
-soakWithBrowser('a recording has a playback speed from slow to fast, and no faults', async (t) => {
-  const page = await open(t);
-  await showRecording(page, sampleRecording());
-  const slider = page.getByRole('slider', { name: 'Playback speed' });
-
-  await slider.press('Home');
-  await page.getByText('Slow motion: 1,000× slower').waitFor();
-  await slider.press('End');
-  await page.getByText('Fast forward: 10× faster').waitFor();
-
-  t.deepEqual(await page.locator('#toolbar button:visible').allTextContents(), [
-    'Back to normal speed',
-  ]);
-});
+    t.deepEqual(await page.locator('#toolbar button:visible').allTextContents(), [
+      'Back to normal speed',
+    ]);
+  },
+);
 
 withBrowser(
-  'the event log of a simulation lists nothing before the crash of a leader',
+  'the event log shows a simulated leader crash without a preceding "stepped down" entry',
   async (t) => {
     const page = await open(t);
     const crash = { kind: 'fault', fault: '1', text: 'n1 crashed', nodes: ['n1'], links: [] };

@@ -1,4 +1,7 @@
-/** The view of the store, attached to real programs. */
+/**
+ * Tests the dashboard's Store view in a browser, with `balsa dashboard --data-dir` attached to a
+ * running application.
+ */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import type { BrowserContextOptions, Page } from 'playwright-core';
@@ -72,7 +75,7 @@ async function untilFilled(page: Page): Promise<void> {
 }
 
 withBrowser(
-  'an attached page opens on the store, shows text as text, and is read-only',
+  'an attached dashboard opens on the Store view, escapes HTML in the data, and is read-only by default',
   async (t) => {
     const page = await attach(t, [(await shop(t)).dataDir]);
     await untilFilled(page);
@@ -103,48 +106,51 @@ withBrowser(
   },
 );
 
-withBrowser('with --write, buttons change the data, and none makes a fault', async (t) => {
-  const { cluster, dataDir, lock, queue } = await shop(t);
-  const page = await attach(t, [dataDir, '--write']);
-  const press = async (name: RegExp, result: string): Promise<void> => {
-    await page.getByRole('button', { name }).click();
-    await page.getByRole('status').getByText(result).waitFor();
-  };
+withBrowser(
+  'with --write, buttons change keys, jobs, caches and locks, but none injects a fault',
+  async (t) => {
+    const { cluster, dataDir, lock, queue } = await shop(t);
+    const page = await attach(t, [dataDir, '--write']);
+    const press = async (name: RegExp, result: string): Promise<void> => {
+      await page.getByRole('button', { name }).click();
+      await page.getByRole('status').getByText(result).waitFor();
+    };
 
-  // A question that nobody answers counts as no.
-  await page.getByRole('button', { name: /^Break lock/ }).click();
-  await press(/^Retry job b/, 'The job was queued to run.');
-  t.is((await cluster.locks()).length, 1);
-  page.on('dialog', (dialog) => void dialog.accept());
-  await press(/^Retry all/, 'Retried 1 job.');
-  await page.getByRole('button', { name: /^2 waiting/ }).click();
-  await press(/^Remove job a/, 'The job was removed.');
-  await press(/^Pause queue/, 'The queue was paused.');
-  await page
-    .locator('#queues')
-    .getByText(/^paused/)
-    .waitFor();
-  await press(/^Clear cache/, 'The cache was cleared.');
-  await page.getByRole('button', { name: /^Edit </ }).click();
-  await page.getByRole('textbox', { name: /^Value/ }).fill('edited');
-  await press(/^Save$/, 'The key was saved.');
-  await page.getByRole('button', { name: "'edited'" }).waitFor();
-  await page.locator('#keys').getByText('2 h').waitFor();
-  await press(/^Delete </, 'The key was deleted.');
-  await press(/^Break lock/, 'The lock was broken.');
+    // Playwright dismisses a confirmation dialog that has no handler, so the lock stays.
+    await page.getByRole('button', { name: /^Break lock/ }).click();
+    await press(/^Retry job b/, 'The job was queued to run.');
+    t.is((await cluster.locks()).length, 1);
+    page.on('dialog', (dialog) => void dialog.accept());
+    await press(/^Retry all/, 'Retried 1 job.');
+    await page.getByRole('button', { name: /^2 waiting/ }).click();
+    await press(/^Remove job a/, 'The job was removed.');
+    await press(/^Pause queue/, 'The queue was paused.');
+    await page
+      .locator('#queues')
+      .getByText(/^paused/)
+      .waitFor();
+    await press(/^Clear cache/, 'The cache was cleared.');
+    await page.getByRole('button', { name: /^Edit </ }).click();
+    await page.getByRole('textbox', { name: /^Value/ }).fill('edited');
+    await press(/^Save$/, 'The key was saved.');
+    await page.getByRole('button', { name: "'edited'" }).waitFor();
+    await page.locator('#keys').getByText('2 h').waitFor();
+    await press(/^Delete </, 'The key was deleted.');
+    await press(/^Break lock/, 'The lock was broken.');
 
-  await page.getByText('No locks are held.').waitFor();
-  await until(() => lock.signal.aborted);
-  t.like(await queue.counts(), { waiting: 1, failed: 0 });
-  t.is(await cluster.count({ prefix: '<' }), 0);
-  t.true(await queue.isPaused());
-  await page.getByRole('button', { name: 'Cluster' }).click();
-  await page.getByRole('heading', { name: /is the leader in term/ }).waitFor();
-  t.is(await page.locator('.for-orders:visible, #dial:visible').count(), 0);
-});
+    await page.getByText('No locks are held.').waitFor();
+    await until(() => lock.signal.aborted);
+    t.like(await queue.counts(), { waiting: 1, failed: 0 });
+    t.is(await cluster.count({ prefix: '<' }), 0);
+    t.true(await queue.isPaused());
+    await page.getByRole('button', { name: 'Cluster' }).click();
+    await page.getByRole('heading', { name: /is the leader in term/ }).waitFor();
+    t.is(await page.locator('.for-orders:visible, #dial:visible').count(), 0);
+  },
+);
 
 withBrowser(
-  'with --control, an attached page asks before a fault, and says what stops',
+  'with --control, the page asks for confirmation before a fault, and warns if writes will stop',
   async (t) => {
     const { cluster, dataDir } = await runningCluster(t, { size: 1 });
     const page = await attach(t, [dataDir, '--control']);
@@ -184,7 +190,7 @@ withBrowser(
 );
 
 withBrowser(
-  'a running job shows its progress, and is cancelled; a delayed one runs now',
+  'a running job shows its progress and can be canceled, and a delayed job can be run immediately',
   async (t) => {
     const { cluster, dataDir } = await runningCluster(t);
     const queue = openQueue(cluster, 'exports');
@@ -215,21 +221,24 @@ withBrowser(
   },
 );
 
-withBrowser('a click shows the beginning of a value whose parts refer to each other', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t);
-  const team = Array.from({ length: 40 }, (_, at) => ({ name: `member ${at}`, knows: [] }));
-  for (const member of team) member.knows = team.filter((other) => other !== member);
-  await cluster.set('team', team);
-  const page = await attach(t, [dataDir]);
+withBrowser(
+  'clicking a large value with circular references shows its first 100,000 characters',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t);
+    const team = Array.from({ length: 40 }, (_, at) => ({ name: `member ${at}`, knows: [] }));
+    for (const member of team) member.knows = team.filter((other) => other !== member);
+    await cluster.set('team', team);
+    const page = await attach(t, [dataDir]);
 
-  await page.getByRole('button', { name: /member 0/ }).click();
-  const text = await page.getByRole('dialog').getByText('member 9').textContent();
+    await page.getByRole('button', { name: /member 0/ }).click();
+    const text = await page.getByRole('dialog').getByText('member 9').textContent();
 
-  t.is(text.length, 100_001);
-  t.regex(text, /^\[\n {2}<ref \*1> {\n {4}name: 'member 0',.*…$/s);
-});
+    t.is(text.length, 100_001);
+    t.regex(text, /^\[\n {2}<ref \*1> {\n {4}name: 'member 0',.*…$/s);
+  },
+);
 
-withBrowser('a prefix leads to its keys, which come in pages', async (t) => {
+withBrowser('clicking a prefix lists its keys in pages', async (t) => {
   const { cluster, dataDir } = await runningCluster(t);
   await cluster.setMany(Array.from({ length: 30 }, (_, at) => [`user/${10 + at}`, at]));
   await cluster.set('other', 1);
@@ -248,13 +257,13 @@ withBrowser('a prefix leads to its keys, which come in pages', async (t) => {
 });
 
 withBrowser(
-  'processes, holders and waiters are shown with their pids, and a host failover with its time',
+  'processes, lock holders and waiters are shown with their pids, and a host failover with its time',
   async (t) => {
     const { dataDir } = placeOf(t);
     const first = await startSharing(t, dataDir);
     const [second, third] = [await startSharing(t, dataDir), await startSharing(t, dataDir)];
     await kill(first);
-    // The page comes after the takeover, as a person does.
+    // Open the page after the failover, as a user would.
     await until(() => isHosted(dataDir));
     const page = await attach(t, [dataDir]);
     await page
@@ -282,16 +291,19 @@ withBrowser(
 );
 
 for (const width of [360, 800, 920, 1_150]) {
-  withBrowser(`the view of the store fits a width of ${width}`, async (t) => {
-    const look = { viewport: { width, height: 740 }, colorScheme: 'dark' } as const;
-    const page = await attach(t, [(await shop(t)).dataDir, '--control'], look);
-    await untilFilled(page);
+  withBrowser(
+    `the Store view fits a width of ${width} pixels without horizontal scrolling`,
+    async (t) => {
+      const look = { viewport: { width, height: 740 }, colorScheme: 'dark' } as const;
+      const page = await attach(t, [(await shop(t)).dataDir, '--control'], look);
+      await untilFilled(page);
 
-    const tooWide = await page
-      .locator('html, #store .card')
-      .evaluateAll((all) => all.filter((one) => one.scrollWidth > one.clientWidth).length);
-    t.is(tooWide, 0);
-  });
+      const tooWide = await page
+        .locator('html, #store .card')
+        .evaluateAll((all) => all.filter((one) => one.scrollWidth > one.clientWidth).length);
+      t.is(tooWide, 0);
+    },
+  );
 }
 
 withBrowser('on a laptop, the table of processes shows their start times in full', async (t) => {

@@ -78,7 +78,7 @@ export const programs: Record<string, Program> = {
     },
   },
 
-  'a list that is changed by its revision': {
+  'a list that is updated with a revision check': {
     async run(sim) {
       await both(sim, async (store) => {
         for (;;) {
@@ -94,7 +94,7 @@ export const programs: Record<string, Program> = {
     },
   },
 
-  'a seat that only one gets': {
+  'a seat that only one client can reserve': {
     async run(sim) {
       const claims = await both(sim, (store) => store.cas('seat', undefined, store.id, patient));
       assert.equal(claims.filter(({ succeeded }) => succeeded).length, 1);
@@ -151,7 +151,7 @@ export const programs: Record<string, Program> = {
     },
   },
 
-  'two writes of one tick, which arrive together': {
+  'two writes in the same tick, which arrive together': {
     async run(sim) {
       const sale = sim.run('shop', (store) =>
         Promise.all([store.set('x', 1, patient), store.set('y', 1, patient)]),

@@ -1,4 +1,7 @@
-/** `simulate` counts its seeds from 1. The tests choose theirs (test/support/seeds.ts). */
+/**
+ * Provides a variant of `simulate()` that runs a given list of seeds (see test/support/seeds.ts)
+ * instead of counting from 1.
+ */
 import type {
   SimulatedTest,
   SimulateOptions,
@@ -9,7 +12,7 @@ import { smallBoundsOf } from '../../support/small-limits.js';
 
 interface EachOptions extends Omit<SimulateOptions, 'seeds'> {
   readonly seeds: readonly number[];
-  /** Whether each seed makes some bounds of the nodes and clients tiny. Default false. */
+  /** Whether each seed makes some internal limits of the nodes and clients tiny. Default false. */
   readonly hasSmallLimits?: boolean;
   /** Makes the store or its entries smaller. */
   readonly sizes?: { readonly entryBytesMax?: number; readonly storeBytesMax?: number };

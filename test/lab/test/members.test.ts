@@ -1,28 +1,31 @@
-/** `sim.cluster` changes its members. */
+/** Tests membership changes through `sim.cluster` inside `simulate()`. */
 import test from 'ava';
 import { simulate } from '../../../src/lab/test/index.js';
 
-test.serial('members change under drawn faults while a client counts @slow', async (t) => {
-  const seen: unknown[] = [];
+test.serial(
+  'nodes can be added, promoted, replaced and removed under random faults while a client reads @slow',
+  async (t) => {
+    const seen: unknown[] = [];
 
-  await simulate({ seeds: 2, checkRepeat: false }, async (sim) => {
-    const { cluster } = sim;
-    await cluster.set('k', 1);
-    const work = sim.run('reader', async (store) => {
-      for (let round = 0; round < 20; round += 1) await store.get('k').catch(() => undefined);
+    await simulate({ seeds: 2, checkRepeat: false }, async (sim) => {
+      const { cluster } = sim;
+      await cluster.set('k', 1);
+      const work = sim.run('reader', async (store) => {
+        for (let round = 0; round < 20; round += 1) await store.get('k').catch(() => undefined);
+      });
+      const names = [await cluster.addNode(), await cluster.addNode('spare', { learner: true })];
+      await cluster.promoteNode('spare');
+      await cluster.crash('n1', { restart: false });
+      names.push(await cluster.replaceNode('n1'), ...(await cluster.removeNode(['n2', 'n3'])));
+      await work.catch(() => undefined);
+      seen.push([names, cluster.nodes, await cluster.get('k')]);
     });
-    const names = [await cluster.addNode(), await cluster.addNode('spare', { learner: true })];
-    await cluster.promoteNode('spare');
-    await cluster.crash('n1', { restart: false });
-    names.push(await cluster.replaceNode('n1'), ...(await cluster.removeNode(['n2', 'n3'])));
-    await work.catch(() => undefined);
-    seen.push([names, cluster.nodes, await cluster.get('k')]);
-  });
 
-  const expected = [['n4', 'spare', 'n6', 'n2', 'n3'], ['n4', 'spare', 'n6'], 1];
-  // The first run surveys the calls.
-  t.deepEqual(seen, [expected, expected, expected]);
-});
+    const expected = [['n4', 'spare', 'n6', 'n2', 'n3'], ['n4', 'spare', 'n6'], 1];
+    // The test runs three times: once without faults to discover its calls, and once per seed.
+    t.deepEqual(seen, [expected, expected, expected]);
+  },
+);
 
 test.serial('addNode() accepts options without a name, and adds a learner', async (t) => {
   await simulate({ seeds: 1, faults: [] }, async ({ cluster }) => {

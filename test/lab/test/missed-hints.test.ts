@@ -1,8 +1,12 @@
+/**
+ * Tests that a client's watch finds a new leader even if the client missed the notification about
+ * the election.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { simulate } from '../../../src/lab/test/index.js';
 
-test('a watch leaves a deposed leader, although its client was not notified of the election', async (t) => {
+test('a watch moves from a deposed leader to the new one, although its client was cut off during the election', async (t) => {
   await simulate({ seed: 1, faults: 'none' }, async ({ cluster, run, cutOff }) => {
     await run('a', (store) => store.set('other', 1));
     const next = run('a', (store) => store.watch('key').next());

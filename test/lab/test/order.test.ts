@@ -1,4 +1,7 @@
-/** Tests that `simulate` varies the order of concurrent calls, and shows it when a seed fails. */
+/**
+ * Tests that `simulate()` varies the order of concurrent calls between seeds, and lists that order
+ * when a seed fails.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -21,7 +24,7 @@ function counting(rounds: number) {
   };
 }
 
-test('the error of a race lists the calls with their clients, results and lines', async (t) => {
+test('the error for a race lists the calls with their clients, results and source lines', async (t) => {
   const error = await failureOf(races, counting(1));
 
   t.deepEqual(withoutLines(error.calls), [
@@ -35,7 +38,7 @@ test('the error of a race lists the calls with their clients, results and lines'
   t.true(error.calls.every((line) => /\(order\.test\.\w+:\d+\)$/.test(line)));
 });
 
-test('a long race is shrunk to two switches, and only the calls around them are shown', async (t) => {
+test('a long race is shrunk to two switches between clients, and only the calls around them are listed', async (t) => {
   const { calls } = await failureOf(races, counting(12));
 
   const clients = calls.filter((line) => /^ {2}[ab] /.test(line)).map((line) => line[2]);
@@ -44,7 +47,7 @@ test('a long race is shrunk to two switches, and only the calls around them are 
   t.true(calls.some((line) => /^ {2}… \d+ more calls$/.test(line)));
 });
 
-test('the calls are listed when shrinking is turned off, too', async (t) => {
+test('the calls are also listed with shrink: false', async (t) => {
   for (const options of [{}, { seed: 1 }])
     t.is((await failureOf({ ...races, ...options, shrink: false }, counting(1))).calls.length, 5);
 });
@@ -60,7 +63,7 @@ test('twenty seeds try all six orders of three clients', async (t) => {
   t.is(orders.size, 6);
 });
 
-test('a race is found that needs one client to make twenty calls between two of another', async (t) => {
+test('a race is detected even if one client must make twenty calls between two calls of another', async (t) => {
   const error = await failureOf({ ...races, seeds: 30, shrink: false }, async (sim) => {
     const look = async (store) => [await store.get('n'), await store.get('n')];
     const count = async (store) => {

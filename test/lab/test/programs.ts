@@ -1,4 +1,4 @@
-/** Small programs and tests for the tests of `simulate`. */
+/** Provides small programs and helpers that the tests of `simulate()` share. */
 import assert from 'node:assert/strict';
 import type { Client } from '../../../src/index.js';
 import {
@@ -11,7 +11,7 @@ import {
 
 const passing = ['RAFT_TIMEOUT', 'RAFT_NODE_DOWN', 'RAFT_NO_QUORUM'];
 
-/** Repeats a call until it resolves. */
+/** Retries a call through temporary failures until it resolves. */
 export async function persist<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -40,6 +40,6 @@ export async function failureOf(options: SimulateOptions, run: SimulatedTest) {
   return error as SimulationError & { cause: SimulationError };
 }
 
-/** Runs a test with no faults but its own. */
+/** Runs a test without random faults, so that only the faults that it injects itself occur. */
 export const byHand = (run: SimulatedTest, options: SimulateOptions = {}) =>
   simulate({ seeds: 3, faults: 'none', checkRepeat: false, ...options }, run);

@@ -1,4 +1,7 @@
-/** Faults reach the whole run, and outlast every TTL. */
+/**
+ * Tests that the faults of `simulate()` can hit any call of a long test, and that pauses can be
+ * longer than any TTL that the test uses.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/index.js';
@@ -18,20 +21,23 @@ function payingAfter(writes: number, pay: (store: Client) => Promise<unknown> = 
   };
 }
 
-test('a double payment is found after 30 harmless writes @slow', async (t) => {
+test('a double payment is detected even if it follows 30 harmless writes @slow', async (t) => {
   const error = await failureOf({ seeds: 20, shrink: false }, payingAfter(30));
 
   t.like(error.cause, { actual: 2 });
 });
 
-soak('default options find it after 1,000 writes, and shrink it to one fault', async (t) => {
-  const error = await failureOf({ seeds: 20 }, payingAfter(1_000));
+soak(
+  'with default options, a double payment after 1,000 writes is detected and shrunk to one fault',
+  async (t) => {
+    const error = await failureOf({ seeds: 20 }, payingAfter(1_000));
 
-  t.like(error.cause, { actual: 2 });
-  t.is(error.faults.length, 1);
-});
+    t.like(error.cause, { actual: 2 });
+    t.is(error.faults.length, 1);
+  },
+);
 
-soak('a double payment is also found if one line of the application makes all calls', async (t) => {
+soak('a double payment is detected even if one source line makes all 301 calls', async (t) => {
   const error = await failureOf({ seeds: 20, shrink: false }, async (sim) => {
     const keys = [...Array.from({ length: 300 }, (_, at) => `views/${at}`), 'paid'];
     await sim.run('shop', async (store) => {
@@ -45,7 +51,7 @@ soak('a double payment is also found if one line of the application makes all ca
 
 type Claim = (store: Client, ttlMs: number) => Promise<boolean>;
 
-/** Each takes the key `claim`, unless somebody has it. */
+/** Different ways to acquire the key `claim`, unless another client holds it. */
 const claims: Record<string, Claim> = {
   set: async (store, ttlMs) => (await store.set('claim', 1, { ifAbsent: true, ttlMs })).succeeded,
   atomic: async (store, ttlMs) => {
@@ -84,43 +90,55 @@ function unfenced(claim: Claim, ttlMs: number, pollMs: number) {
 const pauses = { faults: ['client-pause'], shrink: false } as const;
 
 for (const [where, claim] of Object.entries(claims)) {
-  soak(`a pause outlasts a TTL of 30 days in ${where}`, async (t) => {
-    const error = await failureOf(pauses, unfenced(claim, 720 * hourMs, 24 * hourMs));
+  soak(
+    `a pause can exceed a 30-day expiry that is set through ${where}, which exposes a lost update`,
+    async (t) => {
+      const error = await failureOf(pauses, unfenced(claim, 720 * hourMs, 24 * hourMs));
 
-    t.like(error.cause, { actual: 1 });
-  });
+      t.like(error.cause, { actual: 1 });
+    },
+  );
 }
 
-soak('a long TTL does not hide a short one', async (t) => {
-  t.like((await failureOf(pauses, unfenced(claims['set'], 20_000, 500))).cause, { actual: 1 });
-});
+soak(
+  'a one-hour TTL on another key does not hide a bug that involves a 20-second TTL',
+  async (t) => {
+    t.like((await failureOf(pauses, unfenced(claims['set'], 20_000, 500))).cause, { actual: 1 });
+  },
+);
 
-soak('a pause outlasts hours, although another client polls each second', async (t) => {
-  const error = await failureOf(pauses, unfenced(claims['set'], 6 * hourMs, 1_000));
+soak(
+  'a pause can exceed a six-hour TTL even while another client polls every second',
+  async (t) => {
+    const error = await failureOf(pauses, unfenced(claims['set'], 6 * hourMs, 1_000));
 
-  t.like(error.cause, { actual: 1 });
-  t.regex(error.faults.join(), /is paused \(for (6.6|13.2) hours\)/);
-});
+    t.like(error.cause, { actual: 1 });
+    t.regex(error.faults.join(), /is paused \(for (6.6|13.2) hours\)/);
+  },
+);
 
-soak('with retry, a write outlasts a pause of a month and a new leader', async (t) => {
-  await byHand(
-    async (sim) => {
-      await sim.run('a', (store) => store.increment('n'));
-      sim.loseReply('a');
-      const write = sim.run('a', (store) => store.increment('n'));
-      await sleep(100);
-      sim.pause('a', { forMs: 720 * hourMs });
-      await sleep(500 * hourMs);
-      await sim.cluster.restart('leader');
-      await sim.cluster.set('k', 1);
+soak(
+  'with retry, a write is applied exactly once despite a lost reply, a 30-day pause and a leader restart',
+  async (t) => {
+    await byHand(
+      async (sim) => {
+        await sim.run('a', (store) => store.increment('n'));
+        sim.loseReply('a');
+        const write = sim.run('a', (store) => store.increment('n'));
+        await sleep(100);
+        sim.pause('a', { forMs: 720 * hourMs });
+        await sleep(500 * hourMs);
+        await sim.cluster.restart('leader');
+        await sim.cluster.set('k', 1);
 
-      t.is(await write, 2);
-    },
-    { retry: true },
-  );
-});
+        t.is(await write, 2);
+      },
+      { retry: true },
+    );
+  },
+);
 
-test('the clocks of clients differ, but not that of the test', async (t) => {
+test("clock skew makes the clients' clocks differ, and skewClock() offsets one relative to the test's clock", async (t) => {
   const error = await failureOf({ faults: ['default', 'etcd'] }, async (sim) => {
     const [a, b] = await Promise.all(['a', 'b'].map((name) => sim.run(name, () => Date.now())));
     assert.equal(a, b);
@@ -135,7 +153,7 @@ test('the clocks of clients differ, but not that of the test', async (t) => {
   });
 });
 
-test('a standby waits for days in a few steps, and is still notified of a free lock and a change', async (t) => {
+test('waiting days for a lock or a watch takes few simulation steps, and both still wake up promptly', async (t) => {
   await simulate({ seed: 1, faults: 'none', stepsMax: 20_000 }, async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron'));
     const standby = sim.run('b', (store) => store.lock('cron'));

@@ -1,4 +1,7 @@
-/** `simulate` accuses no correct code, and its seeds repeat. */
+/**
+ * Tests that a `simulate()` seed is reproducible, that a nondeterministic test is diagnosed, and
+ * that the simulated runtime behaves like Node.js.
+ */
 import { execFileSync } from 'node:child_process';
 import crypto, { randomBytes, randomFill, randomFillSync, randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -9,7 +12,7 @@ import { simulate } from '../../../src/lab/test/index.js';
 import { soak, test } from '../../support/soak.js';
 import { byHand, failureOf } from './programs.js';
 
-test('after a pause, ticks and promises run between two timers', async (t) => {
+test('when a paused client resumes, nextTick callbacks and promises still run between its overdue timers', async (t) => {
   await byHand(async (sim) => {
     const order: string[] = [];
     const running = sim.run('a', async () => {
@@ -44,7 +47,7 @@ test('a withLock callback that never finishes does not affect the next run', asy
   t.is(await microtasksOfLock(), await microtasksOfLock());
 });
 
-test('random bytes follow the seed, and keep their ranges and their checks', async (t) => {
+test("crypto's random functions depend only on the seed, and still honor ranges and validate arguments", async (t) => {
   const draw = async (seed: number) => {
     let drawn: string[] = [];
     await simulate({ seed, faults: 'none' }, async () => {
@@ -86,7 +89,7 @@ const kept = {
   values: globalThis.crypto.getRandomValues.bind(globalThis.crypto, new Uint8Array(8)),
 };
 
-test('functions that were kept after balsa/test was loaded follow the seed', async (t) => {
+test('time and random functions that were saved after importing balsa/test are deterministic in a simulation', async (t) => {
   const readAll = () => Object.values(kept).map((read) => `${[read()].flat()}`);
   const runs: string[][] = [];
 
@@ -100,7 +103,7 @@ test('functions that were kept after balsa/test was loaded follow the seed', asy
 const realRandom = unfaked(Math, 'random');
 const advice = /saved the real Math\.random.*make 'balsa\/test' the first import/;
 
-test('a Math.random that was kept before is reported, also for one seed if asked', async (t) => {
+test('using a Math.random that was saved before importing balsa/test fails with advice on the import order', async (t) => {
   for (const options of [{}, { seed: 7, checkRepeat: true }]) {
     const error = await failureOf({ ...options, faults: 'none' }, async ({ cluster }) => {
       await sleep(realRandom() * 1e9);
@@ -111,7 +114,7 @@ test('a Math.random that was kept before is reported, also for one seed if asked
   }
 });
 
-test('a later seed that fails says so if it does not repeat', async (t) => {
+test('if a failing seed behaves differently when it is rerun, the error says so', async (t) => {
   const failing = (random: () => number) =>
     failureOf({ faults: 'none' }, async ({ seed }) => {
       if (seed === 2) await sleep(random() * 1e9).then(() => Promise.reject(new Error('wrong')));
@@ -124,7 +127,7 @@ test('a later seed that fails says so if it does not repeat', async (t) => {
   t.notRegex((await failing(kept.random)).message, /was rerun/);
 });
 
-test('a cache outside the function is reported with the first call that differs', async (t) => {
+test('state that is kept between runs is reported with the first call that differs', async (t) => {
   let isKnown = false;
   const error = await failureOf({ faults: 'none' }, async ({ cluster }) => {
     if (!isKnown) await cluster.get('config');
@@ -137,16 +140,19 @@ test('a cache outside the function is reported with the first call that differs'
   );
 });
 
-test.serial('other ids alone get a warning', async (t) => {
-  let id = 0;
-  const warned = once(process, 'warning');
+test.serial(
+  'runs that differ only in a generated id cause a warning instead of a failure',
+  async (t) => {
+    let id = 0;
+    const warned = once(process, 'warning');
 
-  await simulate({ seeds: 1, faults: 'none' }, ({ cluster }) => cluster.set(`job/${id++}`, 1));
+    await simulate({ seeds: 1, faults: 'none' }, ({ cluster }) => cluster.set(`job/${id++}`, 1));
 
-  t.regex((await warned)[0].message, /set\('job\/0'.*\n.*set\('job\/1'/);
-});
+    t.regex((await warned)[0].message, /set\('job\/0'.*\n.*set\('job\/1'/);
+  },
+);
 
-test('a throttle that waits for the timer of an earlier run is reported as such', async (t) => {
+test('waiting for a timer from an earlier run is reported as nondeterminism', async (t) => {
   let free: Promise<unknown> = Promise.resolve();
   const turn = async () => {
     await free;
@@ -159,8 +165,8 @@ test('a throttle that waits for the timer of an earlier run is reported as such'
 });
 
 const strangeRuntimes = {
-  'hooks that do nothing': `hooks.createHook = () => ({ enable() { return this; }, disable() {} });`,
-  'timers with other fields': `
+  'async hooks that do nothing': `hooks.createHook = () => ({ enable() { return this; }, disable() {} });`,
+  'different timer internals': `
     const { createHook } = hooks;
     const hide = (timer) => Object.create(timer, { _idleTimeout: { writable: true } });
     hooks.createHook = ({ init, ...others }) => createHook({ ...others,
@@ -168,7 +174,7 @@ const strangeRuntimes = {
 };
 
 for (const [what, change] of Object.entries(strangeRuntimes)) {
-  soak(`a runtime with ${what} is rejected`, (t) => {
+  soak(`simulate() reports that it cannot control the timers on a runtime with ${what}`, (t) => {
     const program = `
       import hooks from 'node:async_hooks';
       import { syncBuiltinESMExports } from 'node:module';
@@ -183,7 +189,7 @@ for (const [what, change] of Object.entries(strangeRuntimes)) {
   });
 }
 
-test('a timeout names its client, call, key and source line', async (t) => {
+test('a failure caused by a timeout names the client, call, key and source line', async (t) => {
   const error = await failureOf({ faults: 'none' }, (sim) =>
     sim.run('web', async function checkOut(store) {
       sim.cutOff('web');

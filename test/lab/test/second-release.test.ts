@@ -1,7 +1,8 @@
+/** Tests that releasing a lock or closing a lease can be retried after it has failed. */
 import test from 'ava';
 import { simulate } from '../../../src/lab/test/index.js';
 
-test('a release or a close that has failed is tried again by the next call', async (t) => {
+test('lock.release() and lease.close() fail while the client is cut off, and succeed when called again', async (t) => {
   await simulate({ seed: 1, faults: 'none', requestTimeoutMs: 100 }, (sim) =>
     sim.run('a', async (store) => {
       const [lock, lease] = await Promise.all([store.lock('l'), store.lease()]);

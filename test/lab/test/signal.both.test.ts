@@ -1,4 +1,7 @@
-/** A signal ends a simulation, and changes nothing else. */
+/**
+ * Tests the `signal` option of `simulate()`, which aborts a simulation and must have no other
+ * effect on it.
+ */
 import assert from 'node:assert/strict';
 import { getEventListeners, once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -13,13 +16,13 @@ import { countBlindly, failureOf, twoCount } from './programs.js';
 const plain = { seed: 1, faults: 'none' } as const;
 const reason = new Error('time is up');
 
-/** Takes more real time than a seed goes without a turn of the event loop. */
+/** Blocks for long enough that a simulation with a signal yields to the event loop. */
 function compute(): void {
   for (const endMs = systemClock.nowMs() + 25; systemClock.nowMs() < endMs; );
 }
 
 test.serial(
-  'a real timer aborts a seed that has no end, and the globals are put back',
+  'a signal aborted by a real timer stops an endless seed, and the globals are restored',
   async (t) => {
     const before = globals();
     const controller = new AbortController();
@@ -43,24 +46,27 @@ test.serial(
   },
 );
 
-test.serial('no step follows the abort, and the program is not accused of it', async (t) => {
-  const controller = new AbortController();
-  const { signal } = controller;
-  const seen: string[] = [];
+test.serial(
+  'after an abort, no further step runs and simulate() rejects with the abort reason',
+  async (t) => {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const seen: string[] = [];
 
-  const running = simulate({ signal, faults: 'none' }, async ({ seed }) => {
-    seen.push(`seed ${seed}`);
-    if (seed < 2) return;
-    setImmediate(() => seen.push('step'));
-    controller.abort(reason);
-    await sleep(1, undefined, { signal });
-  });
+    const running = simulate({ signal, faults: 'none' }, async ({ seed }) => {
+      seen.push(`seed ${seed}`);
+      if (seed < 2) return;
+      setImmediate(() => seen.push('step'));
+      controller.abort(reason);
+      await sleep(1, undefined, { signal });
+    });
 
-  await t.throwsAsync(running, { is: reason });
-  t.deepEqual(seen, ['seed 1', 'seed 1', 'seed 2']);
-});
+    await t.throwsAsync(running, { is: reason });
+    t.deepEqual(seen, ['seed 1', 'seed 1', 'seed 2']);
+  },
+);
 
-test.serial('no seed runs with a signal that is aborted already, or that is none', async (t) => {
+test.serial('no seed runs if the signal is already aborted or is not an AbortSignal', async (t) => {
   const never = (): void => t.fail();
 
   await t.throwsAsync(simulate({ signal: AbortSignal.abort(reason) }, never), { is: reason });
@@ -69,7 +75,7 @@ test.serial('no seed runs with a signal that is aborted already, or that is none
   });
 });
 
-test.serial('an abort stops shrinking, and a warning names the seed', async (t) => {
+test.serial('an abort during shrinking emits a warning that names the failed seed', async (t) => {
   const controller = new AbortController();
   const warned = once(process, 'warning');
   let failedSeed: number | undefined;
@@ -91,31 +97,34 @@ test.serial('an abort stops shrinking, and a warning names the seed', async (t) 
   );
 });
 
-test.serial('the turns of the event loop change nothing that a program sees', async (t) => {
-  const { signal } = new AbortController();
-  const run = async (options: object): Promise<unknown[]> => {
-    const seen: unknown[] = [];
-    await simulate({ ...plain, ...options }, async ({ cluster }) => {
-      await sleep(1);
-      const late = Promise.reject(new Error('gets its handler later'));
-      const first = new Promise((resolve) => setImmediate(resolve));
-      const cleared = setImmediate(() => seen.push('cleared'));
-      setImmediate(() => seen.push('kept'));
-      compute();
-      await first;
-      clearImmediate(cleared);
-      seen.push(await cluster.increment('n'), Math.random(), new Date());
-      await assert.rejects(late);
-    });
-    return seen;
-  };
+test.serial(
+  'passing a signal, which makes simulate() yield to the event loop, does not change what the test observes',
+  async (t) => {
+    const { signal } = new AbortController();
+    const run = async (options: object): Promise<unknown[]> => {
+      const seen: unknown[] = [];
+      await simulate({ ...plain, ...options }, async ({ cluster }) => {
+        await sleep(1);
+        const late = Promise.reject(new Error('gets its handler later'));
+        const first = new Promise((resolve) => setImmediate(resolve));
+        const cleared = setImmediate(() => seen.push('cleared'));
+        setImmediate(() => seen.push('kept'));
+        compute();
+        await first;
+        clearImmediate(cleared);
+        seen.push(await cluster.increment('n'), Math.random(), new Date());
+        await assert.rejects(late);
+      });
+      return seen;
+    };
 
-  t.deepEqual(await run({ signal }), await run({}));
-  t.deepEqual(getEventListeners(signal, 'abort'), []);
-});
+    t.deepEqual(await run({ signal }), await run({}));
+    t.deepEqual(getEventListeners(signal, 'abort'), []);
+  },
+);
 
 test.serial(
-  'an unhandled rejection, and real work that finishes as the loop runs, still fail the seed',
+  'with a signal, an unhandled rejection or real file I/O still fails the seed',
   async (t) => {
     const options = { ...plain, signal: new AbortController().signal };
 

@@ -1,3 +1,7 @@
+/**
+ * Tests the basics of `simulate()`, which runs a test many times on a simulated cluster in virtual
+ * time, with different faults for each seed.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -28,7 +32,7 @@ function traced(traces: Map<number, string>) {
 }
 
 sized(
-  'a correct program finishes under all faults, of which no crash of a client is one @slow',
+  'a correct program passes under the default faults, which do not include client crashes @slow',
   async (t) => {
     const seeds = seedsOf('simulated programs', { quick: times(20, 120), full: 600 });
 
@@ -56,7 +60,7 @@ test('a seed runs identically alone, among others, and alongside another simulat
   t.is(new Set(among.values()).size, 17);
 });
 
-soak('BALSA_SEED repeats a failure in another process', async (t) => {
+soak('setting BALSA_SEED reproduces a failure in another process', async (t) => {
   const program = `
     import { countBlindly, failureOf, twoCount } from '${new URL('programs.js', import.meta.url)}';
     const seeds = new Set();
@@ -76,7 +80,7 @@ soak('BALSA_SEED repeats a failure in another process', async (t) => {
   t.throws(() => run('abc'), { message: /BALSA_SEED is 'abc'/ });
 });
 
-test('days pass in a moment, and keys expire in them', async (t) => {
+test('sleeping for days advances the virtual clocks and expires keys', async (t) => {
   await byHand(async (sim) => {
     await sim.cluster.set('brief', 1, { ttlMs: 3_600_000 });
     const before = [Date.now(), performance.now()] as const;
@@ -92,7 +96,7 @@ test('days pass in a moment, and keys expire in them', async (t) => {
   });
 });
 
-test('run resolves to the result of its work, and each run has a store to close', async (t) => {
+test('sim.run() resolves or rejects with its callback, and provides a fresh store after one was closed', async (t) => {
   await byHand(async ({ run }) => {
     await run('a', (store) => store.close());
 
@@ -106,7 +110,7 @@ test('run resolves to the result of its work, and each run has a store to close'
   });
 });
 
-test('a watch begins at the present, whatever its client has seen', async (t) => {
+test('a watch starts at the current revision, even if its client last read an older one', async (t) => {
   await byHand(async ({ run, cluster }) => {
     await run('a', (store) => store.get('k'));
     await cluster.set('k', 'before');
@@ -118,24 +122,27 @@ test('a watch begins at the present, whatever its client has seen', async (t) =>
   });
 });
 
-sized('custom machines work through crashes of nodes @slow', async (t) => {
-  const seeds = seedsOf('simulated programs', { quick: 3, full: 100 });
-  const options = { seeds, stateMachine, machines: { other: stateMachine } };
-  await simulateEach(options, async (sim) => {
-    await sim.run('a', async (store) => {
-      for (let serial = 1; serial <= 3; serial += 1) {
-        await persist(() => store.submit(serial, { once: { session: 'a', serial } }));
-      }
+sized(
+  'custom state machines keep their state through faults and node restarts @slow',
+  async (t) => {
+    const seeds = seedsOf('simulated programs', { quick: 3, full: 100 });
+    const options = { seeds, stateMachine, machines: { other: stateMachine } };
+    await simulateEach(options, async (sim) => {
+      await sim.run('a', async (store) => {
+        for (let serial = 1; serial <= 3; serial += 1) {
+          await persist(() => store.submit(serial, { once: { session: 'a', serial } }));
+        }
+      });
+      await sim.cluster.restart('all');
+
+      t.is(await sim.cluster.query(null), 6);
+      t.is(await sim.cluster.machine('other').query(null), 0);
+      await t.throwsAsync(sim.cluster.submit('throw'), { code: 'RAFT_MACHINE_FAILED' });
     });
-    await sim.cluster.restart('all');
+  },
+);
 
-    t.is(await sim.cluster.query(null), 6);
-    t.is(await sim.cluster.machine('other').query(null), 0);
-    await t.throwsAsync(sim.cluster.submit('throw'), { code: 'RAFT_MACHINE_FAILED' });
-  });
-});
-
-test('a machine that differs from node to node fails the seed', async (t) => {
+test('a state machine that diverges between nodes fails the seed', async (t) => {
   const error = await failureOf({ stateMachine }, async (sim) => {
     for (let count = 0; count < 17; count += 1) await sim.cluster.set('k', count);
     await sim.cluster.submit('own');
@@ -170,7 +177,7 @@ test('invalid options are rejected before any seed runs', async (t) => {
   );
 });
 
-test('invalid names are rejected', async (t) => {
+test('sim.run() rejects empty and reserved client names, and cutOff() rejects unknown ones', async (t) => {
   await byHand(async (sim) => {
     for (const name of ['', 'n1', 'leader', 'nodes', 7]) {
       await t.throwsAsync(
@@ -183,7 +190,7 @@ test('invalid names are rejected', async (t) => {
   });
 });
 
-test('work that a seed leaves running is dropped, and its retained handles reject calls', async (t) => {
+test('work that a seed leaves running is stopped, and its sim object then rejects calls with RAFT_STOPPED', async (t) => {
   let rounds = 0;
   let kept!: Sim;
   await simulate({ seed: 1, faults: 'none' }, async (sim) => {
@@ -202,13 +209,13 @@ test('work that a seed leaves running is dropped, and its retained handles rejec
   await t.throwsAsync(kept.cluster.restart('all'), { code: 'RAFT_STOPPED' });
 });
 
-soak('clusters of every size survive their faults', async (t) => {
+soak('a correct program passes under faults on clusters of 1, 2, 4, 5 and 9 nodes', async (t) => {
   for (const size of [1, 2, 4, 5, 9]) {
     t.like(await simulate({ size, seeds: 40 }, twoCount(countOnce)), { seeds: 40 });
   }
 });
 
-soak('a seed has 1,000 clients, and refuses one more', async (t) => {
+soak('a seed supports 1,000 clients, and one more fails with RAFT_OVERLOADED', async (t) => {
   await simulate({ seeds: trials(1, 2) }, async (sim) => {
     await Promise.all(Array.from({ length: 1_000 }, (_, at) => sim.run(`c ${at}`, countOnce)));
 

@@ -1,4 +1,7 @@
-/** With tiny internal bounds and no faults, bursts get the results that they get without. */
+/**
+ * Tests that bursts of concurrent calls return correct results when the internal limits of the
+ * nodes and clients, such as batch and page sizes, are made tiny. No faults are injected.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -19,7 +22,7 @@ async function listOf(items) {
   return list;
 }
 
-/** Each step is a burst, and knows its results. */
+/** Makes bursts of concurrent calls of each kind, and asserts their results. */
 async function bursts(store, name: string, prng: Prng): Promise<void> {
   const [todo, done] = [`${name}/todo/`, `${name}/done/`];
   const values = numbers.map(valueAt);
@@ -62,7 +65,7 @@ async function bursts(store, name: string, prng: Prng): Promise<void> {
 }
 
 test.serial(
-  'bursts from three clients get all their results, whichever limits are tiny',
+  'bursts of calls from three clients return correct results with randomly chosen tiny limits',
   async (t) => {
     const seeds = seedsOf('small limits', { quick: 1, full: 400, first: 2 });
 

@@ -1,4 +1,7 @@
-/** Workers that claim a job, in many ways. One that stalls can undo the work of its successor. */
+/**
+ * Provides workers that claim a job in various ways, all with the same bug: a worker that stalls
+ * can overwrite its successor's result.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/index.js';
@@ -85,13 +88,13 @@ export const stalledWorkers: Record<string, Workers> = {
     },
   },
   'five workers': { names: ['a', 'b', 'c', 'd', 'e'] },
-  'a successor that is slow': { pollMs: 10_000, workMs: 10_000 },
+  'a slow successor': { pollMs: 10_000, workMs: 10_000 },
   'workers with a cache': {
     before: async (store) => {
       for (let at = 0; at < 5; at += 1) await store.set(`cache/${at}`, at, { ttlMs: 10_000 });
     },
   },
-  'calls before the result': {
+  'other calls between the claim and the result': {
     between: async (store) => {
       await store.get('input');
       await store.increment('attempts');

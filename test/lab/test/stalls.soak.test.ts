@@ -1,4 +1,7 @@
-/** Default seeds find a worker that stalls after its claim. */
+/**
+ * Tests that the default seeds of `simulate()` expose a worker that stalls after claiming a job and
+ * then overwrites its successor's result, and that a fenced write fixes the bug.
+ */
 import test from 'ava';
 import { seedsOf } from '../../support/seeds.js';
 import { simulateEach } from './many-seeds.js';
@@ -8,10 +11,13 @@ import { stalledWorkers, workersTest } from './stalled-workers.js';
 const seeds = seedsOf('simulated programs', { quick: 2, full: 100 });
 
 for (const [title, workers] of Object.entries(stalledWorkers)) {
-  test.serial(`a stall is found with ${title}, and a fenced result passes`, async (t) => {
-    const error = await failureOf({ retry: true, shrink: false }, workersTest(workers));
+  test.serial(
+    `a stalled worker's stale write is detected, and fencing fixes it, with ${title}`,
+    async (t) => {
+      const error = await failureOf({ retry: true, shrink: false }, workersTest(workers));
 
-    t.is(error.cause.message, 'a completed job has come back');
-    await simulateEach({ seeds, retry: true }, workersTest(workers, { isFenced: true }));
-  });
+      t.is(error.cause.message, 'a completed job has come back');
+      await simulateEach({ seeds, retry: true }, workersTest(workers, { isFenced: true }));
+    },
+  );
 }

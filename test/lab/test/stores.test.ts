@@ -1,4 +1,7 @@
-/** `simulate` keeps apart the stores that production keeps apart, and shares those it shares. */
+/**
+ * Tests opening several stores inside `simulate()`. Two stores must share their data if and only if
+ * they would in production.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,19 +22,24 @@ const one = { seeds: 1 };
 
 const pairs: [title: string, first: Open, second: Open, isShared: boolean][] = [
   ['two stores in memory', () => openStore(), () => openStore(':memory:'), false],
-  ['two clusters of one name', ...Array(2).fill(() => createCluster({ name: 'x' })), false],
-  ['memory and a directory', () => openStore(), shared('a'), false],
+  ['two clusters with the same name', ...Array(2).fill(() => createCluster({ name: 'x' })), false],
+  ['a store in memory and one in a directory', () => openStore(), shared('a'), false],
   ['two directories', shared('a'), shared('b'), false],
   ['a directory and etcd', shared('a'), etcd('a'), false],
   ['two etcd addresses', etcd('a'), etcd('a:2380'), false],
   ['two etcd prefixes', etcd('a', 'x/'), etcd('a', 'y/'), false],
-  ['connect with two names', () => connect({ name: 'x' }), () => connect({ name: 'y' }), false],
+  [
+    'two connect() calls with different names',
+    () => connect({ name: 'x' }),
+    () => connect({ name: 'y' }),
+    false,
+  ],
   ['two spellings of a directory', shared('a'), shared('./b/../a/'), true],
   ['etcd addresses with a common member', etcd('a,b', 'x/'), etcd('c,b:2379', 'x/'), true],
-  ['localhost and its address', etcd('localhost'), etcd('127.0.0.1'), true],
-  ['a cluster and connect', () => createCluster(), () => connect(), true],
+  ['etcd at localhost and at 127.0.0.1', etcd('localhost'), etcd('127.0.0.1'), true],
+  ['a cluster and a later connect()', () => createCluster(), () => connect(), true],
   [
-    'connect and a later cluster',
+    'connect() and a later cluster',
     () => connect({ name: 'x' }),
     () => createCluster({ name: 'x' }),
     true,
@@ -65,7 +73,7 @@ for (const [title, first, second, isShared] of pairs) {
   });
 }
 
-test('a directory keeps its data after a close or a crash, and memory does not', async (t) => {
+test('a store in a directory keeps its data after a close or a crash, but a store in memory does not', async (t) => {
   const countsIn = async (target: string) => {
     const counts: number[] = [];
     await byHand(async (sim) => {
@@ -86,7 +94,7 @@ test('a directory keeps its data after a close or a crash, and memory does not',
   t.deepEqual(await countsIn(':memory:'), [1, 1, 1]);
 });
 
-test('an open directory is locked unless both processes share it', async (t) => {
+test('opening a directory that is in use fails with RAFT_STORAGE_LOCKED unless both sides pass shared: true', async (t) => {
   const alone = () => openStore('a');
   const cases = [
     [alone, alone],
@@ -104,7 +112,7 @@ test('an open directory is locked unless both processes share it', async (t) => 
   }
 });
 
-test('locations that are invalid, ambiguous or overlapping are refused', async (t) => {
+test('invalid, ambiguous or overlapping store locations are rejected with RAFT_INVALID_OPTION', async (t) => {
   await byHand(async () => {
     await Promise.all([createCluster(), createCluster(), etcd('a', 'x/')()]);
     const cases: [Open, RegExp][] = [
@@ -122,7 +130,7 @@ test('locations that are invalid, ambiguous or overlapping are refused', async (
   }, one);
 });
 
-test("connect prefers the client's own cluster, and ends with it", async (t) => {
+test("connect() prefers the client's own cluster, and its calls fail once the cluster's owner has crashed", async (t) => {
   await byHand(async (sim) => {
     await sim.run('a', async () => (await createCluster({ name: 'x' })).set('whose', 'a'));
     const guest = await sim.run('guest', () => connect());
@@ -135,7 +143,7 @@ test("connect prefers the client's own cluster, and ends with it", async (t) => 
   }, one);
 });
 
-test('sim.cluster and the store of sim.run are the first store that is opened', async (t) => {
+test('sim.cluster and the store passed by sim.run() refer to the first store that the test opens', async (t) => {
   for (const open of [() => openStore(), shared('a'), etcd('a'), () => connect({ name: 'x' })]) {
     await byHand(async (sim) => {
       await sim.cluster.set('n', 1);
@@ -150,7 +158,7 @@ test('sim.cluster and the store of sim.run are the first store that is opened', 
   }
 });
 
-test('a store in memory does not become sim.cluster if the program has a directory', async (t) => {
+test('if a test opens a store in memory and one in a directory, sim.cluster refers to the directory', async (t) => {
   const report = await byHand(
     async (sim) => {
       await sim.cluster.set('n', 1);
@@ -166,7 +174,7 @@ test('a store in memory does not become sim.cluster if the program has a directo
   t.is(report.seeds, 3);
 });
 
-test('client faults reach a second store, even one that is opened during the fault', async (t) => {
+test('client faults also affect a second store, even one that is opened during the fault', async (t) => {
   await byHand(async (sim) => {
     await shared('first')();
     const open = (name: string) => sim.run(name, shared('second'));
@@ -235,7 +243,7 @@ test('a correct program with two stores passes under random faults', async (t) =
   t.is(report.seeds, 10);
 });
 
-test('a seed has at most 100 stores', async (t) => {
+test('opening more than 100 stores in one seed fails with RAFT_OVERLOADED', async (t) => {
   await byHand(
     async () => {
       for (let count = 0; count < 100; count += 1) await openStore();

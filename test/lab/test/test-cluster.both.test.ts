@@ -1,4 +1,7 @@
-/** A cluster for one test. The nodes need no threads of their own here. */
+/**
+ * Tests `createTestCluster()`, which creates a cluster with a unique name and closes it when the
+ * test ends.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { connect } from '../../../src/index.js';
@@ -8,12 +11,14 @@ import { soak, test } from '../../support/soak.js';
 const library = new URL('../../../src/index.js', import.meta.url).href;
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 
-soak('connect finds a test cluster only by its whole name, in any thread', async (t) => {
-  const cluster = await createTestCluster({ ...options, name: 'orders', teardown: t });
-  const twin = await createTestCluster({ ...options, name: 'orders', teardown: t.teardown });
-  await cluster.set('whose', cluster.options.name ?? '');
-  await twin.set('whose', twin.options.name ?? '');
-  const code = `
+soak(
+  'connect() finds a test cluster only by its full generated name, even from another thread',
+  async (t) => {
+    const cluster = await createTestCluster({ ...options, name: 'orders', teardown: t });
+    const twin = await createTestCluster({ ...options, name: 'orders', teardown: t.teardown });
+    await cluster.set('whose', cluster.options.name ?? '');
+    await twin.set('whose', twin.options.name ?? '');
+    const code = `
     const { parentPort, workerData: { name, library } } = require('node:worker_threads');
     import(library).then(async ({ connect }) => {
       const whose = (options) => connect(options).then((store) => store.get('whose'));
@@ -22,19 +27,20 @@ soak('connect finds a test cluster only by its whole name, in any thread', async
       const ends = others.map((one) => whose(one).catch(({ code }) => code));
       parentPort.postMessage([found, String(await Promise.all(ends))]);
     });`;
-  const { name } = cluster.options;
-  const worker = new Worker(code, { eval: true, workerData: { name, library } });
-  t.teardown(() => worker.terminate());
+    const { name } = cluster.options;
+    const worker = new Worker(code, { eval: true, workerData: { name, library } });
+    t.teardown(() => worker.terminate());
 
-  const [[found, others]] = await once(worker, 'message');
+    const [[found, others]] = await once(worker, 'message');
 
-  t.is(found, name);
-  t.is(others, 'RAFT_TIMEOUT,RAFT_TIMEOUT');
-  await t.throwsAsync(connect({ timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
-  await t.throwsAsync(connect({ name: 'orders', timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
-});
+    t.is(found, name);
+    t.is(others, 'RAFT_TIMEOUT,RAFT_TIMEOUT');
+    await t.throwsAsync(connect({ timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
+    await t.throwsAsync(connect({ name: 'orders', timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
+  },
+);
 
-test('a test cluster and its clients end with the hook of any runner', async (t) => {
+test('a test cluster and its clients are closed by a teardown, after or onTestFinished hook', async (t) => {
   for (const hook of ['teardown', 'after', 'onTestFinished']) {
     // As in Vitest, the context is a function. As in node:test, the hook needs its `this`.
     const context = Object.assign(() => t.fail(), {

@@ -1,4 +1,7 @@
-/** The four programs of docs/lab/tutorial.md under ava: each prints what the page shows. */
+/**
+ * Tests the four versions of the program in docs/lab/tutorial.md by running them under AVA. Each
+ * must print the output that the page shows.
+ */
 import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +13,7 @@ const page = pages.find(({ path }) => path === 'docs/lab/tutorial.md');
 const [program, , ...edits] = examplesOf(page).map(({ text }) => text);
 const outputs = Array.from(page.text.matchAll(/^```text\n(.*?)^```$/gms), ([, text]) => text);
 
-/** ava indents the lines. The ms at which a fault begins moves with any change of the nodes. */
+/** Ignores indentation, and the times of faults, which shift with any change to the nodes. */
 const words = (text: string): string => text.trim().replace(/\bat [\d.]+ m?s:|\s+/g, ' ');
 
 /** Each further example of the page replaces one export of the program. */
@@ -46,22 +49,36 @@ function check(t: ExecutionContext, step: number, status: number, variables = {}
   }
 }
 
-test.serial('the first program of the tutorial pays twice', check, 0, 1);
+test.serial("the tutorial's first version fails because it pays twice", check, 0, 1);
 
-test.serial('the second program of the tutorial writes an old statement', check, 1, 1);
+test.serial(
+  "the tutorial's second version fails because it writes an outdated statement",
+  check,
+  1,
+  1,
+);
 
-test.serial('the third program of the tutorial lets an error escape', check, 2, 1);
+test.serial("the tutorial's third version fails with an uncaught error", check, 2, 1);
 
-test.serial('the variable of the tutorial repeats the second failure', check, 1, 1, {
-  BALSA_SEED: /`BALSA_SEED=(\d+) npx ava`/.exec(page.text)?.[1] ?? 'none',
-});
+test.serial(
+  'the BALSA_SEED value shown in the tutorial reproduces the second failure',
+  check,
+  1,
+  1,
+  {
+    BALSA_SEED: /`BALSA_SEED=(\d+) npx ava`/.exec(page.text)?.[1] ?? 'none',
+  },
+);
 
-test.serial('the mended program of the tutorial passes', check, 3, 0);
+test.serial("the tutorial's final version passes", check, 3, 0);
 
-test.serial('the README of the mistakes shows how to try one', async (t) => {
-  const cwd = projectOf(t, { 'mistake.mjs': exampleFiles['mistake.mjs'] });
+test.serial(
+  'the example in examples/mistakes/README.md fails by finding two leaders at the same time',
+  async (t) => {
+    const cwd = projectOf(t, { 'mistake.mjs': exampleFiles['mistake.mjs'] });
 
-  await t.throwsAsync(run(cwd, process.execPath, 'mistake.mjs'), {
-    message: /two leaders at the same time/,
-  });
-});
+    await t.throwsAsync(run(cwd, process.execPath, 'mistake.mjs'), {
+      message: /two leaders at the same time/,
+    });
+  },
+);

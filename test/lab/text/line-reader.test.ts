@@ -16,7 +16,7 @@ function linesIn(bytes: Buffer, size: number): string[] {
 }
 
 for (const [name, save] of Object.entries(savings)) {
-  test(`a text with ${name} is read alike, however it is cut into chunks`, (t) => {
+  test(`a file saved with ${name} yields the same lines for every chunk size`, (t) => {
     const bytes = save(text);
 
     for (let size = 1; size <= bytes.length; size += 1) {
@@ -44,7 +44,7 @@ test('a file in Windows-1252 that starts with half of a byte order mark is rejec
   t.throws(() => decodeText(Buffer.from('þú', 'latin1')), { message: /not valid UTF-8/ });
 });
 
-test('invalid bytes at the end of one large chunk are located within 64 KiB', (t) => {
+test('invalid bytes at the end of one large chunk are reported with a line number accurate to 64 KiB', (t) => {
   // Each line has 1 KiB.
   const bytes = Buffer.from(`${`${'a'.repeat(1023)}\n`.repeat(1000)}\xe9\n`, 'latin1');
 
@@ -53,7 +53,7 @@ test('invalid bytes at the end of one large chunk are located within 64 KiB', (t
   t.true(line > 1001 - 64 && line <= 1001);
 });
 
-test('files that were joined lose all their byte order marks', (t) => {
+test('every byte order mark is removed from concatenated files', (t) => {
   t.is(decodeText(Buffer.from('\ufeffa\n\ufeffb')), 'a\nb');
 });
 
@@ -98,7 +98,7 @@ for (const [json, message] of [
   ['{"a":\u2009"secret"}', /^Line 1 .* a special space \(U\+2009\)/],
   ['{"a": \u20111}', /^Line 1 .* a typographic dash/],
 ] as const) {
-  test(`the JSON ${JSON.stringify(json)} is rejected with line and cause, and is not quoted`, (t) => {
+  test(`the error for the JSON ${JSON.stringify(json)} gives the line and cause without quoting the content`, (t) => {
     t.notRegex(t.throws(() => parseDocument(json), { message }).message, /secret/);
   });
 }

@@ -1,3 +1,7 @@
+/**
+ * Provides functions that encode a text with the encodings and line endings that various editors
+ * and shells use.
+ */
 /** One text, as editors and shells save it. */
 const withReturns = (text: string): string => text.replaceAll('\n', '\r\n');
 

@@ -1,22 +1,25 @@
-/** The readers of JSON and EDN, with long strings and repeated names. */
+/** Tests the JSON and EDN parsers with very long input and with duplicate keys. */
 import { parseEdn } from '../../../src/lab/check/formats/edn.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import { parseJson } from '../../../src/lab/check/json.js';
 import { parseDocument } from '../../../src/lab/text/json-document.js';
 import { soak, test } from '../../support/soak.js';
 
-soak('millions of characters in a string or a gap overflow no stack', async (t) => {
-  const long = `${'x'.repeat(12e6)}"\\`;
-  const quoted = JSON.stringify(long);
-  const gap = ' '.repeat(12e6);
+soak(
+  'a string or a run of whitespace with 12 million characters does not overflow the stack',
+  async (t) => {
+    const long = `${'x'.repeat(12e6)}"\\`;
+    const quoted = JSON.stringify(long);
+    const gap = ' '.repeat(12e6);
 
-  t.true(parseEdn(gap + quoted).value === long);
-  t.is(parseJson(`[${quoted},9007199254740993,1e100]`)[1], 9007199254740993n);
-  t.deepEqual(await readHistory([Buffer.from(`[\n${gap}]`)]), []);
-  t.throws(() => parseDocument(`[${quoted},]`), { message: /trailing comma/ });
-});
+    t.true(parseEdn(gap + quoted).value === long);
+    t.is(parseJson(`[${quoted},9007199254740993,1e100]`)[1], 9007199254740993n);
+    t.deepEqual(await readHistory([Buffer.from(`[\n${gap}]`)]), []);
+    t.throws(() => parseDocument(`[${quoted},]`), { message: /trailing comma/ });
+  },
+);
 
-test('a duplicate name in options or in an EDN map is rejected', (t) => {
+test('a duplicate key in a JSON object or an EDN map is rejected', (t) => {
   t.throws(() => parseDocument('{"a":{"b":1},\n"a":2}'), {
     message: 'Line 2 repeats the key "a". A key may appear only once in an object.',
   });

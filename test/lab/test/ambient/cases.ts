@@ -26,7 +26,7 @@ const same = (actual: unknown, expected: unknown): void =>
 
 /** Cases whose whole body is simulated. */
 const bodies: Record<string, (world: SmallWorld) => unknown> = {
-  async 'every way to wait follows virtual time'() {
+  async 'every timer API waits in virtual time'() {
     const ways = [
       () => sleep(hourMs),
       () => new Promise((resolve) => timers.setTimeout(resolve, hourMs)),
@@ -42,7 +42,7 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     assert.equal(performance.now(), ways.length * hourMs);
   },
 
-  async 'every clock shows virtual time'() {
+  async 'every clock API returns virtual time'() {
     const before = process.hrtime();
     await sleep(1_500);
     const date = new Date();
@@ -53,7 +53,7 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     assert.equal(process.hrtime.bigint(), 1_500_000_000n);
   },
 
-  'a date is an ordinary one, and so is that of a subclass'() {
+  'Date and its subclasses behave normally inside a simulation'() {
     class Deadline extends Date {
       isDue = (): boolean => this.getTime() <= Date.now();
     }
@@ -79,20 +79,20 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     );
   },
 
-  async 'no time passes while a stream flows'() {
+  async 'virtual time does not advance while a stream is flowing'() {
     const limit = setTimeout(() => assert.fail('time has passed'), 1);
     assert.equal((await Readable.from(Array(100).fill('x')).toArray()).length, 100);
     for (let count = 0; count < 100; count++) await new Promise((go) => process.nextTick(go));
     clearTimeout(limit);
   },
 
-  async 'delays are coerced as Node.js does it'() {
+  async 'timer delays are coerced as in Node.js'() {
     for (const delay of [undefined, 0, -5, '7', 2.9]) await sleep(delay as number);
     assert.equal(performance.now(), 1 + 1 + 1 + 7 + 2);
     assert.throws(() => setTimeout('code' as never, 1), { code: 'ERR_INVALID_ARG_TYPE' });
   },
 
-  async 'every way to clear a timer takes it out of the simulation'(world) {
+  async 'every way of clearing a timer removes it from the simulation'(world) {
     const never = (): void => assert.fail('it has fired');
     clearTimeout(setTimeout(never, 1));
     clearTimeout(Number(setTimeout(never, 1)));
@@ -107,7 +107,7 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     await sleep(5);
   },
 
-  async 'an interval repeats until it clears itself, and holds up no other timer'(world) {
+  async 'an interval repeats until it clears itself, and delays no other timer'(world) {
     const times: number[] = [];
     const interval = setInterval(() => {
       if (times.push(performance.now()) === 4) clearInterval(interval);
@@ -117,7 +117,7 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     same([times, world.timers.size], [[10, 11, 20, 30], 0]);
   },
 
-  async 'refresh starts a timeout again: before, while and after it fires'() {
+  async 'refresh() restarts a timeout before, while and after it fires'() {
     const times: number[] = [];
     const timeout = setTimeout(function (this: NodeJS.Timeout) {
       if (times.push(performance.now()) === 1) this.refresh();
@@ -132,7 +132,7 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     same(times, [15, 25, 110]);
   },
 
-  'the simulation knows which timers have a ref'(world) {
+  'the simulation tracks ref() and unref() on timers'(world) {
     const made = [setTimeout(() => {}, 1), setImmediate(() => {})];
     const refs = (): boolean[] => [...world.timers].map(({ isRef }) => isRef());
     same(refs(), [true, true]);
@@ -142,7 +142,7 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     same(refs(), [true, true, false]);
   },
 
-  async 'a signal ends its own wait, and no other'(world) {
+  async 'an abort signal cancels only the wait that it was passed to'(world) {
     const other = promises.setTimeout(50, 'value');
     const signal = AbortSignal.timeout(10);
     await assert.rejects(promises.setTimeout(100, 0, { signal }), { name: 'AbortError' });
@@ -172,7 +172,7 @@ export const cases: Record<string, () => Promise<unknown>> = {
     }),
   ),
 
-  async 'chance follows the seed, also in simulations that run at once'() {
+  async 'random numbers depend only on the seed, even in concurrent simulations'() {
     const draw = async (): Promise<unknown[]> => {
       await sleep(Math.random() * 100);
       return [Math.random(), crypto.randomUUID(), crypto.webcrypto.randomUUID(), Date.now()];
@@ -183,7 +183,7 @@ export const cases: Record<string, () => Promise<unknown>> = {
     assert.match(String(a?.[1]), /^\w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12}$/);
   },
 
-  async 'what nobody catches goes to the simulation, and not to the test runner'() {
+  async 'uncaught errors are reported to the simulation instead of the test runner'() {
     const world = new SmallWorld();
     const throwing = (word: string) => (): never => {
       throw word;
@@ -198,7 +198,7 @@ export const cases: Record<string, () => Promise<unknown>> = {
     same(world.failures.sort(), ['listener', 'microtask', 'rejection', 'tick']);
   },
 
-  async 'the globals are afterwards what they were before'() {
+  async 'the globals are restored after a simulation'() {
     const before = globals();
     await simulated(() => sleep(1));
     assert.deepEqual(globals(), before);

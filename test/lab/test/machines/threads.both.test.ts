@@ -1,6 +1,7 @@
 /**
- * `simulate` finds state machines that depend on far-off dates, the locale, the time zone or values
- * from load time, passes their deterministic counterparts, and fails if it cannot check a module.
+ * Tests that `simulate()` detects state machines that depend on distant dates, the locale, the time
+ * zone or values computed at load time. It must pass their deterministic counterparts, and fail if
+ * it cannot check a module.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -104,7 +105,7 @@ const mistakes: Record<string, readonly Code[]> = {
 };
 
 for (const [mistake, variants] of Object.entries(mistakes)) {
-  sized(`the first seed names the line where ${mistake} @slow`, async (t) => {
+  sized(`the first seed fails and names the source line if ${mistake} @slow`, async (t) => {
     t.timeout(300_000);
     for (const code of variants.slice(0, times(1, variants.length))) {
       const { message, cause } = await failureOf(optionsOf(t, { 'm.mjs': moduleOf(code) }), enter);
@@ -132,16 +133,19 @@ const deterministic: readonly Code[] = [
   ['const started = Date.now(), id = randomUUID();', '(void [Date.now() - started, id], name)'],
 ];
 
-sized('a state machine that states its locale and time zone passes @slow', async (t) => {
-  t.timeout(300_000);
-  for (const code of deterministic.slice(0, times(1, deterministic.length))) {
-    const options = optionsOf(t, { 'm.mjs': moduleOf(code) });
+sized(
+  'a state machine that specifies its locale and time zone explicitly passes @slow',
+  async (t) => {
+    t.timeout(300_000);
+    for (const code of deterministic.slice(0, times(1, deterministic.length))) {
+      const options = optionsOf(t, { 'm.mjs': moduleOf(code) });
 
-    await t.notThrowsAsync(simulate(options, enter), String(code));
-  }
-});
+      await t.notThrowsAsync(simulate(options, enter), String(code));
+    }
+  },
+);
 
-test('a query may return local text and values from load time @slow', async (t) => {
+test('a query may return locale-dependent text and values computed at load time @slow', async (t) => {
   const top = 'const about = [Date.now(), randomUUID(), process.pid];';
   const source = moduleOf(
     [top, 'nowMs'],
@@ -161,17 +165,20 @@ const layouts: Record<string, Record<string, string>> = {
   CommonJS: { 'm.cjs': `${bodyOf(salted)} Object.assign(exports, { createStateMachine });` },
 };
 
-sized('a value from load time is found however the module is laid out @slow', async (t) => {
-  const url = new URL(`data:text/javascript,${encodeURIComponent(moduleOf(salted))}`);
-  const all = Object.values(layouts).map((files) => optionsOf(t, files));
-  for (const options of [...all, { ...all[0], stateMachine: url }].slice(0, times(1, 4))) {
-    const { message } = await failureOf(options, enter);
+sized(
+  'a random value computed at load time is detected in CommonJS, re-exported and data: modules @slow',
+  async (t) => {
+    const url = new URL(`data:text/javascript,${encodeURIComponent(moduleOf(salted))}`);
+    const all = Object.values(layouts).map((files) => optionsOf(t, files));
+    for (const options of [...all, { ...all[0], stateMachine: url }].slice(0, times(1, 4))) {
+      const { message } = await failureOf(options, enter);
 
-    t.true(message.includes(`${atLoad} depends on random numbers`), message);
-  }
-});
+      t.true(message.includes(`${atLoad} depends on random numbers`), message);
+    }
+  },
+);
 
-test('a value from an unknown source is found if it differs between loads @slow', async (t) => {
+test('a value from an untracked source, such as threadId, is detected if it differs between loads @slow', async (t) => {
   const source = moduleOf(["import { threadId } from 'node:worker_threads';", 'threadId']);
 
   const { message } = await failureOf(optionsOf(t, { 'm.mjs': source }), enter);
@@ -179,7 +186,7 @@ test('a value from an unknown source is found if it differs between loads @slow'
   t.regex(message, /depends on a value that differs each time its module is loaded/);
 });
 
-test('a restore that sorts by the default locale is found @slow', async (t) => {
+test('a restore() that sorts by the default locale is detected @slow', async (t) => {
   const source = moduleOf(['', 'name'])
     .replace('rows.push(JSON.stringify([name]));', '$& rows.sort();')
     .replace('JSON.parse(bytes)', '$&.sort((a, b) => a.localeCompare(b))');
@@ -189,7 +196,7 @@ test('a restore that sorts by the default locale is found @slow', async (t) => {
   t.regex(message, /restore\(\) depends on the default locale/);
 });
 
-test('shared state is found even if a query draws random numbers from crypto @slow', async (t) => {
+test('state shared between instances is detected even if a query uses random numbers from crypto @slow', async (t) => {
   const source = moduleOf(
     ['const names = new Set();', 'void names.add(name)'],
     '(randomInt(9), names.size)',
@@ -200,7 +207,7 @@ test('shared state is found even if a query draws random numbers from crypto @sl
   t.regex(message, /its instances share state/);
 });
 
-test("a state machine that needs the test's globals fails as not checked @slow", async (t) => {
+test("a state machine that needs the test's globals fails because it cannot be checked for determinism @slow", async (t) => {
   Object.assign(globalThis, { clubSettings: { name: 'chess' } });
   t.teardown(() => Reflect.deleteProperty(globalThis, 'clubSettings'));
   const variants: Code[] = [

@@ -1,4 +1,7 @@
-/** The programs of examples/mistakes, and the assertion that finds the mistake of each. */
+/**
+ * Lists the buggy programs in examples/mistakes with the failure that each must produce, and
+ * provides functions that run them and their corrected versions.
+ */
 import type { ExecutionContext } from 'ava';
 import { simulate } from '../../../../src/lab/test/index.js';
 import { simulateEach } from '../many-seeds.js';

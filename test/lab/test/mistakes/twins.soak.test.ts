@@ -1,4 +1,7 @@
-/** `simulate` accuses no correct twin of a mistake. */
+/**
+ * Tests that `simulate()` raises no false alarm for the corrected version (the twin) of each buggy
+ * program in examples/mistakes.
+ */
 import test from 'ava';
 import { seedsOf } from '../../../support/seeds.js';
 import { isCleared, mistakes } from './catalogue.js';
@@ -6,5 +9,10 @@ import { isCleared, mistakes } from './catalogue.js';
 const seeds = seedsOf('simulated programs', { quick: 20, full: 2_000 });
 
 for (const name of mistakes) {
-  test.serial(`no seed accuses the twin of ${name}`, isCleared, name, seeds);
+  test.serial(
+    `the corrected version of the ${name} example passes every seed`,
+    isCleared,
+    name,
+    seeds,
+  );
 }

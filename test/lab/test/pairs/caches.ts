@@ -1,4 +1,6 @@
-/** Pairs of programs that cache values, and must not keep a stale one. */
+/**
+ * Provides pairs of buggy and correct programs that cache values, and must never keep a stale one.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { currentRevision, hourMs, ignoreOutage, type Pair, persist, repeatOn } from './pair.js';

@@ -1,4 +1,4 @@
-/** Lists the pairs of wrong and correct programs, and runs them on a build of balsa. */
+/** Lists all pairs of buggy and correct programs, and runs them on a given build of balsa. */
 import type { SimulateOptions } from '../../../../src/lab/test/index.js';
 import { caches } from './caches.js';
 import { counters } from './counters.js';

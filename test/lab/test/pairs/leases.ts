@@ -1,4 +1,6 @@
-/** Pairs of programs that hold a role or a registration for a limited time. */
+/**
+ * Provides pairs of buggy and correct programs that hold a role or registration for a limited time.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { onEach, onEtcd, type Pair, repeatOn, restarting } from './pair.js';

@@ -1,4 +1,7 @@
-/** Pairs of programs that exclude each other, with balsa's locks or with locks of their own. */
+/**
+ * Provides pairs of buggy and correct programs that need mutual exclusion, using either balsa's
+ * locks or homemade ones.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ignoreOutage, minuteMs, onEach, type Pair, persist, repeatOn } from './pair.js';

@@ -1,4 +1,4 @@
-/** Pairs of custom state machines, and of programs that use one. */
+/** Provides pairs of buggy and correct state machines, and of programs that use a state machine. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { onEach, type Pair } from './pair.js';

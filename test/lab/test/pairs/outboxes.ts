@@ -1,4 +1,7 @@
-/** Pairs of programs that store messages and relay them later. */
+/**
+ * Provides pairs of buggy and correct programs that store messages in an outbox and relay them
+ * later.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hourMs, ignoreOutage, list, onEach, type Pair, persist, restarting } from './pair.js';

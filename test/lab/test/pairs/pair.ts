@@ -1,6 +1,6 @@
 /**
- * The shape of a pair of programs, one wrong and one correct, and the code that the pairs share.
- * No pair imports balsa at run time, so that the same programs can run against any build.
+ * Defines a pair of programs, one buggy and one correct, and provides the code that the pairs
+ * share. No pair imports balsa at run time, so that the same programs can run against any build.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { openCache } from '../../../../src/features/cache/index.js';

@@ -1,6 +1,7 @@
 /**
- * Tests that `simulate` finds the wrong program of every pair within 50 seeds, for the expected
- * reason, and that it accuses no correct program.
+ * Tests `simulate()` on pairs of programs, each consisting of a buggy program and its corrected
+ * version. The bug must be found within 50 seeds and for the expected reason, and the corrected
+ * program must pass.
  */
 import { openCache } from '../../../../src/features/cache/index.js';
 import { openQueue } from '../../../../src/features/queue/index.js';
@@ -12,7 +13,7 @@ import { judge, pairs } from './catalogue.js';
 const balsa = { simulate, openStore, openQueue, openCache };
 
 for (const pair of pairs) {
-  test.serial(`50 seeds find the mistake (${pair.name}) @slow`, async (t) => {
+  test.serial(`the bug is found within 50 seeds (${pair.name}) @slow`, async (t) => {
     const { failure = 'No seed failed.', report } = await judge(balsa, pair, 'wrong', {
       seeds: 50,
     });

@@ -1,4 +1,4 @@
-/** Pairs of programs that move money. */
+/** Provides pairs of buggy and correct programs that move money. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** Pairs of programs that hand jobs to workers. */
+/** Provides pairs of buggy and correct programs that hand jobs to workers. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Pair } from './pair.js';

@@ -1,4 +1,7 @@
-/** Pairs of programs that follow changes, and must end up with the store's state. */
+/**
+ * Provides pairs of buggy and correct programs that watch for changes, and must end up with the
+ * store's state.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { currentRevision, list, type Pair, persist, repeatOn, restarting } from './pair.js';

@@ -1,6 +1,7 @@
 /**
- * Twelve concurrency bugs from public reports, each written anew on balsa, with its obvious cure.
- * All stores have `retry`. A program runs on a simulation and on a real etcd alike.
+ * Provides twelve concurrency bugs from other projects' public reports, each rewritten for balsa
+ * together with its fix. All stores use `retry`. Each program runs both in a simulation and on a
+ * real etcd.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,7 +33,7 @@ export const bugs: readonly PublicBug[] = [
   },
   {
     report: 'redis/redis-rb#953',
-    title: 'a claim that is sent again loses to its own first try',
+    title: 'a retried claim fails because its own first attempt succeeded',
     program: async (claim, { run }) => {
       const results = await Promise.all(onBoth(run, claim));
       assert.equal(results.filter(({ succeeded }) => succeeded).length, 1);
@@ -90,7 +91,7 @@ export const bugs: readonly PublicBug[] = [
   },
   {
     report: 'go-co-op/gocron#841',
-    title: 'a scheduled job runs twice, because its lock is free when a late clock strikes',
+    title: 'a scheduled job runs twice, because a slower clock finds the lock free again',
     program: async (strike, { run, store }) => {
       const at = Date.now() + 50;
       await Promise.all(

@@ -1,4 +1,7 @@
-/** The recipes that count, under faults. Each call counts exactly once. */
+/**
+ * Tests the counter and rate limiter recipes from the documentation under simulated faults. Each
+ * call must be counted exactly once.
+ */
 import assert from 'node:assert/strict';
 import { seedsOf } from '../../../support/seeds.js';
 import { sized } from '../../../support/soak.js';
@@ -50,7 +53,7 @@ async function answersOf(sim, callOf): Promise<unknown[]> {
   return (await Promise.all(['a', 'b'].map((name) => sim.run(name, work)))).flat();
 }
 
-sized('the threads of the pool count every visit once, under faults @slow', async (t) => {
+sized('the thread pool example counts every visit exactly once, under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const counts = await answersOf(sim, async (store) => {
       const countVisit = await runFile('visit.mjs', { connect: () => store });
@@ -63,17 +66,20 @@ sized('the threads of the pool count every visit once, under faults @slow', asyn
   t.is(result.seeds, seeds.length);
 });
 
-sized('the limit allows as many calls in a minute as it says, under faults @slow', async (t) => {
-  const isAllowed = functionOf('isAllowed');
+sized(
+  'the rate limiter never allows more calls per minute than its limit, under faults @slow',
+  async (t) => {
+    const isAllowed = functionOf('isAllowed');
 
-  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
-    const start = Date.now();
-    const answers = await answersOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
+    const result = await simulateEach({ seeds, retry: true }, async (sim) => {
+      const start = Date.now();
+      const answers = await answersOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
 
-    const minutes = 1 + Math.floor((Date.now() - start) / 60_000);
-    const allowed = answers.filter(Boolean).length;
-    assert.ok(allowed <= 2 * minutes && answers.length - allowed <= 2, `the answers ${answers}`);
-  });
+      const minutes = 1 + Math.floor((Date.now() - start) / 60_000);
+      const allowed = answers.filter(Boolean).length;
+      assert.ok(allowed <= 2 * minutes && answers.length - allowed <= 2, `the answers ${answers}`);
+    });
 
-  t.is(result.seeds, seeds.length);
-});
+    t.is(result.seeds, seeds.length);
+  },
+);

@@ -1,4 +1,8 @@
-/** Recipes under all faults and crashes of clients, and with mistakes that the seeds must find. */
+/**
+ * Provides functions that declare tests of the documentation's recipes under all faults, including
+ * client crashes. `holds` expects a recipe to pass, and `isFound` expects a deliberately broken one
+ * to fail.
+ */
 import type { Client } from '../../../../src/index.js';
 import type { Sim, SimulatedTest, SimulateOptions } from '../../../../src/lab/test/index.js';
 import { seedsOf } from '../../../support/seeds.js';
@@ -32,7 +36,7 @@ export function holds(title: string, program: SimulatedTest): void {
 }
 
 export function isFound(mistake: string, message: RegExp, program: SimulatedTest): void {
-  soak(`the seeds find ${mistake}`, async (t) => {
+  soak(`simulate() detects the bug in ${mistake}`, async (t) => {
     const error = await failureOf({ ...allFaults, seeds: 300, shrink: false }, program);
 
     t.log(`seed ${error.seed}`);

@@ -1,4 +1,4 @@
-/** Reads what the recipe of server-sent events writes. */
+/** Provides a parser for the output of the server-sent events recipe. */
 import assert from 'node:assert/strict';
 
 export interface SentEvent {

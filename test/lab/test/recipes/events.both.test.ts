@@ -1,4 +1,8 @@
-/** The recipe of server-sent events, with a simulated browser. */
+/**
+ * Tests the server-sent events recipe from the documentation under simulated faults, with a
+ * simulated browser. The recipe sends a `reset` event with the full state when it cannot resume
+ * from the browser's last event id.
+ */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +13,7 @@ import { holds, isFound, restarting } from './crashes.js';
 import { eventOf, type SentEvent } from './event-stream.js';
 import { type Mistake, runFile } from './recipe-code.js';
 
-/** Its client is slow at times, and leaves after some events. */
+/** A fake HTTP response whose client is sometimes slow, and disconnects after some events. */
 class Response extends EventEmitter {
   destroyed = false;
   readonly #read: (event: SentEvent) => void;
@@ -50,7 +54,7 @@ class Response extends EventEmitter {
 
 const commits = 8;
 
-/** What the prefix holds after so many commits. Each deletes one key and sets two. */
+/** The keys under the prefix after `count` commits. Each commit deletes one and sets two. */
 function stateAfter(count: number): Map<string, unknown> {
   const text = `line\n\ndata: ${count}\r`;
   return new Map(
@@ -109,16 +113,16 @@ function browsing(mistake?: Mistake) {
   };
 }
 
-holds('a browser gets each change once, or a reset', browsing());
+holds('a browser receives each change exactly once, or a reset event', browsing());
 
 isFound(
-  'a stream that ignores the id',
+  'a stream that ignores the last event id',
   // If the stream misses the last change, the browser waits forever.
   /lost or doubled|is waiting for watch/,
   browsing(['follow(Number(id))', 'follow(undefined)']),
 );
 isFound(
-  'a reset that is not read at its revision',
+  'a reset event whose data is read at a later revision than its id',
   /lost or doubled/,
   browsing(['{ revision, signal }', '{ signal }']),
 );
@@ -128,29 +132,32 @@ isFound(
   browsing(['if (!hasRoom)', 'if (false)']),
 );
 
-soak('an id that the history has is resumed, and every other one gets a reset', async (t) => {
-  const streamEvents = await runFile('events.mjs', { once });
-  await byHand(async (sim) => {
-    const firstEvent = async (id: string | undefined) => {
-      let type: string;
-      const response = new Response((event) => {
-        type = event.type;
-        response.end();
-      });
-      await streamEvents(sim.cluster, 'feed/', { headers: { 'last-event-id': id } }, response);
-      return type;
-    };
-    t.is(await firstEvent(undefined), 'reset', 'of an empty store');
-    const old = await sim.cluster.set('feed/a', 1);
-    await sim.cluster.set('feed/a', 2);
-    const { revision } = await sim.cluster.set('feed/a', 3);
-    await sim.compact();
-    await sim.cluster.set('feed/a', 4);
+soak(
+  'a stream resumes from an event id that is still in the history, and sends a reset for any other id',
+  async (t) => {
+    const streamEvents = await runFile('events.mjs', { once });
+    await byHand(async (sim) => {
+      const firstEvent = async (id: string | undefined) => {
+        let type: string;
+        const response = new Response((event) => {
+          type = event.type;
+          response.end();
+        });
+        await streamEvents(sim.cluster, 'feed/', { headers: { 'last-event-id': id } }, response);
+        return type;
+      };
+      t.is(await firstEvent(undefined), 'reset', 'of an empty store');
+      const old = await sim.cluster.set('feed/a', 1);
+      await sim.cluster.set('feed/a', 2);
+      const { revision } = await sim.cluster.set('feed/a', 3);
+      await sim.compact();
+      await sim.cluster.set('feed/a', 4);
 
-    t.is(await firstEvent(`${revision}`), 'change');
-    const ahead = [`${revision + 2}`, '9'.repeat(400)];
-    for (const id of [`${old.revision}`, '0', ...ahead, '', 'x', '-1', '1.5', '0x4', '4, 4']) {
-      t.is(await firstEvent(id), 'reset', id);
-    }
-  });
-});
+      t.is(await firstEvent(`${revision}`), 'change');
+      const ahead = [`${revision + 2}`, '9'.repeat(400)];
+      for (const id of [`${old.revision}`, '0', ...ahead, '', 'x', '-1', '1.5', '0x4', '4, 4']) {
+        t.is(await firstEvent(id), 'reset', id);
+      }
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** The recipes that run jobs, and the test of the bank, under faults. */
+/**
+ * Tests two examples from the documentation under simulated faults: the `runAlone` recipe, which
+ * runs a job under a lock, and the bank transfer test.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,7 +13,7 @@ import { functionOf, runFile } from './recipe-code.js';
 const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 
 sized(
-  'each exclusive job gets to run, and is aborted if it loses exclusivity, under faults @slow',
+  'under faults, runAlone() runs every job, and aborts the signal of a job that loses its lock @slow',
   async (t) => {
     const runAlone = functionOf('runAlone');
 
@@ -31,7 +34,7 @@ sized(
   },
 );
 
-sized('the test of the bank passes under faults @slow', async (t) => {
+sized('the bank.test.mjs example loses no money under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     let body: (context: object) => Promise<void>;
     const test = (title: string, run) => {

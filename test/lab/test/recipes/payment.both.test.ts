@@ -1,4 +1,6 @@
-/** The recipe of the payment. */
+/**
+ * Tests the documentation's idempotent payment recipe under simulated faults and client crashes.
+ */
 import assert from 'node:assert/strict';
 import type { Sim } from '../../../../src/lab/test/index.js';
 import { holds, isFound, restarting } from './crashes.js';
@@ -24,10 +26,13 @@ function payments(pay) {
   };
 }
 
-holds('a payment is made once, and another amount is refused', payments(functionOf('pay')));
+holds(
+  'a retried payment is applied once, and one with a different amount is rejected',
+  payments(functionOf('pay')),
+);
 
 isFound(
-  'a payment without a fingerprint',
+  'a payment whose idempotency key has no fingerprint',
   /an answer is wrong/,
   payments(functionOf('pay', [', fingerprint: { amount }', ''])),
 );

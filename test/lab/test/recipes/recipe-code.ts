@@ -1,4 +1,7 @@
-/** The code of docs/guide/recipes.md, as it stands there, for a simulation. */
+/**
+ * Loads the code of docs/guide/recipes.md exactly as it is printed, so that it can run in a
+ * simulation.
+ */
 import { exampleFiles, pages } from '../../../docs/markdown.js';
 
 const AsyncFunction = (async () => {}).constructor;
@@ -22,7 +25,10 @@ export function functionOf(name: string, mistake?: Mistake) {
   return new Function('console', `${withMistake(code, mistake)}\nreturn ${name}`)(quiet);
 }
 
-/** Runs a recipe that is a file. `scope` stands for its imports. Resolves to its default export. */
+/**
+ * Runs a recipe that is a complete file, with `scope` in place of its imports, and resolves to its
+ * default export.
+ */
 export function runFile(name: string, scope: Record<string, unknown>, mistake?: Mistake) {
   const code = withMistake(exampleFiles[name], mistake);
   const body = code.replace(/^import .*$/gm, '').replace('export default', 'return');

@@ -1,4 +1,4 @@
-/** The recipe of publish and subscribe. */
+/** Tests the documentation's publish/subscribe recipe under simulated faults and client crashes. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Sim } from '../../../../src/lab/test/index.js';
@@ -7,7 +7,7 @@ import { functionOf, type Mistake } from './recipe-code.js';
 
 const messages = 6;
 
-/** Each commit publishes the next two numbers. A subscriber must get a row of them, and no more. */
+/** Each commit publishes the next two numbers. A subscriber must receive consecutive numbers. */
 function topics(mistake?: Mistake) {
   const [publish, subscribe] = ['publish', 'subscribe'].map((name) => functionOf(name, mistake));
   return async (sim: Sim) => {
@@ -41,7 +41,7 @@ function topics(mistake?: Mistake) {
       try {
         await subscribe(store, 'shop', listener, stop.signal);
       } catch (error) {
-        // A fault has compacted the history. The recipe says so, and hides no gap.
+        // A fault has compacted the history, which the recipe reports instead of hiding the gap.
         if (error.code !== 'RAFT_COMPACTED') throw error;
         return await read(store);
       }
@@ -60,12 +60,12 @@ function topics(mistake?: Mistake) {
   };
 }
 
-holds('a subscriber gets the committed messages of its topic, once and in order @slow', topics());
+holds("a subscriber receives its topic's committed messages once and in order @slow", topics());
 
 for (const [name, mistake] of [
-  ['a topic with one key', ['crypto.randomUUID()', "''"]],
-  ['a subscriber that takes an expiry for a message', ["type === 'set'", 'true']],
-  ['a topic that includes another', ['encodeURIComponent(topic)', 'topic']],
+  ['a topic that stores all its messages under one key', ['crypto.randomUUID()', "''"]],
+  ['a subscriber that mistakes an expiry for a message', ["type === 'set'", 'true']],
+  ['a topic whose key prefix also covers another topic', ['encodeURIComponent(topic)', 'topic']],
 ] as const) {
   isFound(name, /a subscriber gets other messages/, topics(mistake));
 }

@@ -1,4 +1,7 @@
-/** The recipe of the unique index and its pages. */
+/**
+ * Tests the documentation's recipe for a unique index on email addresses, with paginated listing,
+ * under simulated faults and client crashes.
+ */
 import assert from 'node:assert/strict';
 import type { Sim } from '../../../../src/lab/test/index.js';
 import { soak } from '../../../support/soak.js';
@@ -52,7 +55,7 @@ function users({ saveUser, findUser, listUsers }: typeof recipe) {
   };
 }
 
-holds('an address has one user, and each user is on one page @slow', users(recipe));
+holds('each address belongs to one user, and pagination lists each user once @slow', users(recipe));
 
 async function findWithTwoGets(store, email: string) {
   const key = await store.get(`email/${email}`);
@@ -65,39 +68,55 @@ isFound(
   users({ ...recipe, findUser: findWithTwoGets }),
 );
 holds(
-  'an address has one user if the transaction checks it through the store @slow',
+  'addresses stay unique even if the transaction reads with store.get() @slow',
   users(recipeOf(['tx.get(emailKey(user.email))', 'store.get(emailKey(user.email))'])),
 );
 isFound(
-  'an old address that stays in the index',
+  "an index that keeps a user's old address",
   /a wrong user is found|the index is stale/,
   users(recipeOf(['if (old)', 'if (false)'])),
 );
-isFound('a cursor that is inclusive', /the pages are wrong/, users(recipeOf(['lt:', 'lte:'])));
+isFound(
+  'pagination with an inclusive cursor',
+  /the pages are wrong/,
+  users(recipeOf(['lt:', 'lte:'])),
+);
 
-soak('a full last page has no cursor, and no cursor leads out of the users', async (t) => {
-  await byHand(async ({ cluster }) => {
-    for (const id of [1, 2, 3]) await recipe.saveUser(cluster, id, { email: `${id}` });
-    await cluster.set('vault', { email: 'secret' });
-    const first = await recipe.listUsers(cluster, 1);
-    await recipe.saveUser(cluster, 3, undefined);
+soak(
+  'a full last page returns no cursor, and a forged cursor cannot list keys other than users',
+  async (t) => {
+    await byHand(async ({ cluster }) => {
+      for (const id of [1, 2, 3]) await recipe.saveUser(cluster, id, { email: `${id}` });
+      await cluster.set('vault', { email: 'secret' });
+      const first = await recipe.listUsers(cluster, 1);
+      await recipe.saveUser(cluster, 3, undefined);
 
-    const users = [{ email: '2' }, { email: '1' }];
-    for (const cursor of [first.cursor, '', null, 'zzz']) {
-      t.deepEqual(await recipe.listUsers(cluster, 2, cursor), { users, cursor: undefined });
-    }
-    t.deepEqual((await recipe.listUsers(cluster, 2, 'email/3')).users, []);
-  });
-});
+      const users = [{ email: '2' }, { email: '1' }];
+      for (const cursor of [first.cursor, '', null, 'zzz']) {
+        t.deepEqual(await recipe.listUsers(cluster, 2, cursor), { users, cursor: undefined });
+      }
+      t.deepEqual((await recipe.listUsers(cluster, 2, 'email/3')).users, []);
+    });
+  },
+);
 
-soak('an address is free after a change or a removal, whatever its case', async (t) => {
-  await byHand(async ({ cluster }) => {
-    const save = (id, email?) => recipe.saveUser(cluster, id, email && { email });
+soak(
+  'addresses are compared case-insensitively, and become available after a change or removal',
+  async (t) => {
+    await byHand(async ({ cluster }) => {
+      const save = (id, email?) => recipe.saveUser(cluster, id, email && { email });
 
-    t.deepEqual([await save(0, 'a'), await save(0, 'A'), await save(1, 'a')], [true, true, false]);
-    t.deepEqual([await save(0, 'b'), await save(1, 'a'), await save(1, 'B')], [true, true, false]);
-    t.deepEqual([await save(0), await save(0), await save(1, 'B')], [true, true, true]);
-    t.deepEqual(await recipe.findUser(cluster, 'b'), { email: 'B' });
-    t.is(await cluster.count({ prefix: '' }), 2);
-  });
-});
+      t.deepEqual(
+        [await save(0, 'a'), await save(0, 'A'), await save(1, 'a')],
+        [true, true, false],
+      );
+      t.deepEqual(
+        [await save(0, 'b'), await save(1, 'a'), await save(1, 'B')],
+        [true, true, false],
+      );
+      t.deepEqual([await save(0), await save(0), await save(1, 'B')], [true, true, true]);
+      t.deepEqual(await recipe.findUser(cluster, 'b'), { email: 'B' });
+      t.is(await cluster.count({ prefix: '' }), 2);
+    });
+  },
+);
