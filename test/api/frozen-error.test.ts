@@ -1,10 +1,13 @@
-/** Callbacks work where stack traces cannot be configured, as with `node --frozen-intrinsics`. */
+/**
+ * Tests that store callbacks work when stack traces cannot be configured, as with `node
+ * --frozen-intrinsics`.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { hangMs } from '../support/hang.js';
 
-test('the store can be called inside callbacks if Error is frozen', async (t) => {
+test('the store can be called inside withLock() and transaction() callbacks when Error is frozen', async (t) => {
   const program = `
     import(${JSON.stringify(import.meta.resolve('../../src/index.js'))}).then(async ({ openStore }) => {
       const store = await openStore({ size: 1, threads: 0 });

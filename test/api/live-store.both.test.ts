@@ -1,4 +1,7 @@
-/** A cluster on threads is a store, whatever its codec, and so is a client in any thread. */
+/**
+ * Tests a client of a cluster on real worker threads with the store suite (`suite.ts`), using the
+ * balsa and JSON codecs.
+ */
 
 import { systemClock } from '../../src/base/time/clock.js';
 import { connect } from '../../src/client/open-clusters.js';

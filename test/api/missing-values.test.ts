@@ -1,6 +1,7 @@
 /**
- * An option that selects where data lives or guards a connection may be omitted, but not be
- * `undefined`. `suite/arguments.ts` tests the guards of writes, on both engines.
+ * Tests that an option that selects where data lives, or secures a connection, may be omitted but
+ * is rejected if it is `undefined`. `suite/arguments.ts` tests the same for the conditions of
+ * writes.
  */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,16 +40,19 @@ function enterEmptyDirectory(t: ExecutionContext): void {
   });
 }
 
-test.serial('a store whose location is undefined does not open in memory', async (t) => {
-  for (const open of [openStore, createCluster]) {
-    await rejectsMissing(t, 'dataDir', open);
-    await rejectsMissing(t, 'restoreFrom', open);
-    await t.throwsAsync(open(undefined), { code, message: /is undefined/ });
-  }
-  for (const args of [[undefined, small], [{ dataDir: undefined, shared: true }]]) {
-    await t.throwsAsync(openStore(...args), { code, message: /':memory:'/ });
-  }
-});
+test.serial(
+  'an undefined dataDir, restoreFrom or target is rejected instead of opening an in-memory store',
+  async (t) => {
+    for (const open of [openStore, createCluster]) {
+      await rejectsMissing(t, 'dataDir', open);
+      await rejectsMissing(t, 'restoreFrom', open);
+      await t.throwsAsync(open(undefined), { code, message: /is undefined/ });
+    }
+    for (const args of [[undefined, small], [{ dataDir: undefined, shared: true }]]) {
+      await t.throwsAsync(openStore(...args), { code, message: /':memory:'/ });
+    }
+  },
+);
 
 test.serial("':memory:' opens an empty store and creates no file", async (t) => {
   enterEmptyDirectory(t);
@@ -70,7 +74,7 @@ test.serial("':memory:' opens an empty store and creates no file", async (t) => 
   t.deepEqual(readdirSync('.'), []);
 });
 
-test.serial("':memory:' is refused where only a directory can work", async (t) => {
+test.serial("':memory:' is rejected where a real directory is required", async (t) => {
   enterEmptyDirectory(t);
   const refusal = { code, message: /':memory:' cannot be used here/ };
   await using cluster = await createCluster({ ...small, dataDir: 'data' });
@@ -82,37 +86,51 @@ test.serial("':memory:' is refused where only a directory can work", async (t) =
   t.false(existsSync(':memory:'));
 });
 
-test.serial('no directory is created for an etcd URL or an unset variable', async (t) => {
-  enterEmptyDirectory(t);
+test.serial(
+  'a dataDir that is an etcd URL or comes from an unset variable is rejected, and nothing is created',
+  async (t) => {
+    enterEmptyDirectory(t);
 
-  for (const dataDir of ['undefined', 'undefined/data', './a/undefined', { n1: 'undefined/n1' }]) {
-    await t.throwsAsync(openStore({ ...small, dataDir }), { code, message: /is not set/ });
-  }
-  await t.throwsAsync(openStore({ dataDir: 'etcd://etcd.invalid' }), { code, message: /etcd URL/ });
-  t.deepEqual(readdirSync('.'), []);
+    for (const dataDir of [
+      'undefined',
+      'undefined/data',
+      './a/undefined',
+      { n1: 'undefined/n1' },
+    ]) {
+      await t.throwsAsync(openStore({ ...small, dataDir }), { code, message: /is not set/ });
+    }
+    await t.throwsAsync(openStore({ dataDir: 'etcd://etcd.invalid' }), {
+      code,
+      message: /etcd URL/,
+    });
+    t.deepEqual(readdirSync('.'), []);
 
-  mkdirSync('undefined');
-  for (const path of ['undefined/data', 'undefined-2'])
-    await (await openStore(path, small)).close();
-});
+    mkdirSync('undefined');
+    for (const path of ['undefined/data', 'undefined-2'])
+      await (await openStore(path, small)).close();
+  },
+);
 
 // Windows does not allow a colon in a file name.
 if (process.platform !== 'win32') {
-  test.serial("a store in a directory named ':memory:' is not ignored", async (t) => {
-    enterEmptyDirectory(t);
-    {
+  test.serial(
+    "openStore(':memory:') is rejected if a store directory with that name exists",
+    async (t) => {
+      enterEmptyDirectory(t);
+      {
+        await using store = await openStore('./:memory:', small);
+        await store.set('a', 1);
+      }
+
+      await t.throwsAsync(openStore(':memory:', small), { code, message: /pass '\.\/:memory:'/ });
+
       await using store = await openStore('./:memory:', small);
-      await store.set('a', 1);
-    }
-
-    await t.throwsAsync(openStore(':memory:', small), { code, message: /pass '\.\/:memory:'/ });
-
-    await using store = await openStore('./:memory:', small);
-    t.is(await store.get('a'), 1);
-  });
+      t.is(await store.get('a'), 1);
+    },
+  );
 }
 
-test.serial('missing TLS settings, a missing login or prefix of etcd are refused', async (t) => {
+test.serial('undefined or null TLS, login and prefix options for etcd are rejected', async (t) => {
   for (const name of ['credentials', 'username', 'password', 'prefix', 'separateLocks']) {
     await rejectsMissing(t, name, resolveEtcdOptions);
   }
@@ -121,42 +139,48 @@ test.serial('missing TLS settings, a missing login or prefix of etcd are refused
   }
 });
 
-test.serial('a queue or cache changes nothing if its transaction or id is missing', async (t) => {
-  await using store = await openStore(small);
-  const [queue, cache] = [openQueue(store, 'q'), openCache(store, 'c', { bytesMax: 2 ** 20 })];
-  const { id } = await queue.add(1);
-  await cache.set('a', 1, { tags: ['t'] });
-  const changes = [
-    (options) => queue.add(2, options),
-    (options) => queue.addMany([2], options),
-    (options) => queue.retry(id, options),
-    (options) => queue.remove(id, options),
-    (options) => queue.cancel(id, options),
-    (options) => cache.delete('a', options),
-    (options) => cache.invalidate('t', options),
-  ];
+test.serial(
+  'queue and cache calls with an undefined tx, id or state option are rejected and change nothing',
+  async (t) => {
+    await using store = await openStore(small);
+    const [queue, cache] = [openQueue(store, 'q'), openCache(store, 'c', { bytesMax: 2 ** 20 })];
+    const { id } = await queue.add(1);
+    await cache.set('a', 1, { tags: ['t'] });
+    const changes = [
+      (options) => queue.add(2, options),
+      (options) => queue.addMany([2], options),
+      (options) => queue.retry(id, options),
+      (options) => queue.remove(id, options),
+      (options) => queue.cancel(id, options),
+      (options) => cache.delete('a', options),
+      (options) => cache.invalidate('t', options),
+    ];
 
-  for (const change of changes) await rejectsMissing(t, 'tx', change);
-  await rejectsMissing(t, 'id', (options) => queue.add(2, options));
-  await rejectsMissing(t, 'state', (options) => queue.remove(id, options));
+    for (const change of changes) await rejectsMissing(t, 'tx', change);
+    await rejectsMissing(t, 'id', (options) => queue.add(2, options));
+    await rejectsMissing(t, 'state', (options) => queue.remove(id, options));
 
-  await t.throwsAsync(queue.clear('failed'), { code, message: /deletes all jobs/ });
+    await t.throwsAsync(queue.clear('failed'), { code, message: /deletes all jobs/ });
 
-  t.like(await queue.counts(), { waiting: 1 });
-  t.is(await cache.get('a'), 1);
-});
+    t.like(await queue.counts(), { waiting: 1 });
+    t.is(await cache.get('a'), 1);
+  },
+);
 
-test.serial('a missing namespace, cluster name or access level is refused', async (t) => {
-  await using cluster = await createCluster(small);
-  const adapters = [
-    (options) => new SessionStore(cluster, options),
-    (options) => new RateLimitStore(cluster, options),
-    (options) => new BalsaLevel(cluster, options),
-    (options) => createAdapter(cluster, options),
-    (options) => balsaDriver({ store: cluster, namespace: options.namespace }),
-  ];
+test.serial(
+  'an undefined namespace, cluster name or dashboard access level is rejected',
+  async (t) => {
+    await using cluster = await createCluster(small);
+    const adapters = [
+      (options) => new SessionStore(cluster, options),
+      (options) => new RateLimitStore(cluster, options),
+      (options) => new BalsaLevel(cluster, options),
+      (options) => createAdapter(cluster, options),
+      (options) => balsaDriver({ store: cluster, namespace: options.namespace }),
+    ];
 
-  for (const adapter of adapters) await rejectsMissing(t, 'namespace', adapter);
-  await rejectsMissing(t, 'name', connect);
-  await rejectsMissing(t, 'access', (options) => dashboard(cluster, options));
-});
+    for (const adapter of adapters) await rejectsMissing(t, 'namespace', adapter);
+    await rejectsMissing(t, 'name', connect);
+    await rejectsMissing(t, 'access', (options) => dashboard(cluster, options));
+  },
+);

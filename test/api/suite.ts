@@ -1,10 +1,10 @@
 /**
- * The promises of `Store` as tests: an implementation is a store if it passes `testStore`.
+ * Provides the store suite: the tests that every `Store` implementation must pass.
  *
  *     testStore('live', { open: () => connect(), supports });
  *
- * The tests run one after the other, on one store that may be used before and afterwards. None of
- * them sleeps. Whoever lacks a feature says so in `supports`, and the skipped tests say it, too.
+ * The tests run serially on one store, which is emptied before each of them. `supports` declares
+ * which optional features the store has, and tests that need a missing one are omitted.
  */
 import test from 'ava';
 import type { Store } from '../../src/api/store.js';
@@ -42,7 +42,7 @@ export interface StoreUnderTest {
   readonly supports: Supports;
   /** Registers the tests: `soak` for a slow store. Default: all of them run in `npm test`. */
   readonly register?: Register;
-  /** Registers those that make thousands of calls. Default: `register`. */
+  /** Registers the tests that make thousands of calls. Default: `register`. */
   readonly registerLong?: Register;
 }
 
@@ -53,7 +53,7 @@ function factOf(
 ): Fact {
   const supports = { nativePromise: true, ...stated };
   return (title, check, needs) => {
-    // This kind of store does not offer it.
+    // Omit the test if this kind of store lacks the feature.
     if (needs && !supports[needs]) return;
     register(`${name}: ${title}`, async (t) => {
       const clients: Store[] = [];

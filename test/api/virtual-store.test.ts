@@ -1,4 +1,7 @@
-/** The same store under virtual time: the real client and the real nodes, on one thread. */
+/**
+ * Tests the real client and nodes with the store suite (`suite.ts`), on one thread and in virtual
+ * time.
+ */
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
 import { EmbeddedClient } from '../../src/client/embedded-client.js';
@@ -16,7 +19,7 @@ const cluster = new SimulatedCluster({
 
 let isOver = false;
 
-/** Lets time pass as long as something is due, and the tests do the rest. */
+/** Advances virtual time whenever a timer is due, until the tests have finished. */
 async function live(): Promise<void> {
   for (const node of cluster.nodes) node.start();
   while (!isOver) {
@@ -27,7 +30,7 @@ async function live(): Promise<void> {
   cluster.discard();
 }
 
-// ava runs no hook if no test is chosen, so only a hook may start what a hook ends.
+// AVA runs no hooks if no test is selected, so start the cluster in a hook too.
 let life: Promise<void> | undefined;
 test.before(() => {
   life = live();

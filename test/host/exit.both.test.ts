@@ -1,4 +1,7 @@
-/** A process that exits in order leaves no lock, also where nobody could tell that it is stale. */
+/**
+ * Tests that a process that exits without calling `close` leaves no lock file. This matters on file
+ * systems such as NFS, where a stale lock can't be detected.
+ */
 import { createCluster } from '../../src/index.js';
 import { filesIn } from '../package/project.js';
 import { directoryOf } from '../support/directory.js';
@@ -7,7 +10,7 @@ import { runProgram } from './program.js';
 
 for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits beside its thread']) {
   const register = way === 'calls process.exit' ? test.serial : soak;
-  register(`a program that ${way} leaves its write and no lock behind @slow`, async (t) => {
+  register(`a program that ${way} keeps its write and leaves no lock file @slow`, async (t) => {
     const dataDir = directoryOf(t);
 
     const printed = await runProgram('exits', [dataDir, way]).catch(({ stdout }) => stdout.trim());
@@ -19,12 +22,15 @@ for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits be
   });
 }
 
-test.serial('all clusters share one listener for the exit, which goes with them', async (t) => {
-  const before = process.listenerCount('exit');
-  const open = () => createCluster({ dataDir: directoryOf(t), threads: 0 });
+test.serial(
+  "all clusters share one process 'exit' listener, which is removed when they are closed",
+  async (t) => {
+    const before = process.listenerCount('exit');
+    const open = () => createCluster({ dataDir: directoryOf(t), threads: 0 });
 
-  const clusters = [await open(), await open()];
-  t.is(process.listenerCount('exit'), before + 1);
-  for (const cluster of clusters) await cluster.close();
-  t.is(process.listenerCount('exit'), before);
-});
+    const clusters = [await open(), await open()];
+    t.is(process.listenerCount('exit'), before + 1);
+    for (const cluster of clusters) await cluster.close();
+    t.is(process.listenerCount('exit'), before);
+  },
+);

@@ -1,4 +1,7 @@
-/** Calls, time limits, failover and close under the fake timers of a test, and after them. */
+/**
+ * Tests calls, timeouts, failover and `close` while a test's fake timers are installed, and after
+ * they are removed.
+ */
 
 import { FakeTime } from '../../src/base/time/fake-time.js';
 import { createCluster } from '../../src/index.js';
@@ -11,10 +14,10 @@ const etcd = etcdOfFile(quickEtcd);
 
 for (const whose of ['node:test', 'Sinon']) {
   for (const when of ['before the import', 'after the first write']) {
-    const fakes = `fakes of ${whose} that come ${when}`;
+    const fakes = `${whose} fake timers that are installed ${when}`;
 
     for (const threads of [0, 3]) {
-      soak(`a cluster on ${threads} threads works under ${fakes}`, async (t) => {
+      soak(`a cluster with threads: ${threads} works under ${fakes}`, async (t) => {
         const options = JSON.stringify({ threads, dataDir: directoryOf(t) });
 
         t.is(await runProgram('under-fakes', [whose, when, options]), 'done');
@@ -27,7 +30,7 @@ for (const whose of ['node:test', 'Sinon']) {
   }
 }
 
-/** Looks like the clock of `shouldAdvanceTime`. Only `advance` moves it. */
+/** Imitates the fake clock of `shouldAdvanceTime`. Only `advance` moves it. */
 class AdvancingClock implements Disposable {
   readonly attachedInterval = {};
   readonly #timers = new Set<{ dueMs: number; callback: () => void }>();
@@ -77,7 +80,7 @@ test.serial(
 
     clock.advance(500_000);
     t.is(await cluster.get('session'), 'ann');
-    // The loop of the nodes now waits for a real tick, which does not come during the skip.
+    // The nodes' loop now waits for a real tick, which does not occur while time is skipped.
     const asking = cluster.inspect('n1');
     clock.advance(101_000);
     t.is(await cluster.get('session'), undefined);
@@ -85,15 +88,18 @@ test.serial(
   },
 );
 
-test.serial('a fake clock that only catches up with the real one skips nothing', (t) => {
-  using clock = new AdvancingClock();
-  const time = new FakeTime();
-  let skippedMs = time.takeSkippedMs(0);
+test.serial(
+  'a fake clock that only keeps up with real time is not treated as skipping time',
+  (t) => {
+    using clock = new AdvancingClock();
+    const time = new FakeTime();
+    let skippedMs = time.takeSkippedMs(0);
 
-  for (let realMs = 1; realMs <= 1_000; realMs += 1) {
-    if (realMs % 20 === 0) clock.advance(20);
-    skippedMs += time.takeSkippedMs(realMs);
-  }
+    for (let realMs = 1; realMs <= 1_000; realMs += 1) {
+      if (realMs % 20 === 0) clock.advance(20);
+      skippedMs += time.takeSkippedMs(realMs);
+    }
 
-  t.is(skippedMs, 0);
-});
+    t.is(skippedMs, 0);
+  },
+);

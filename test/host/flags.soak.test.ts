@@ -1,4 +1,7 @@
-/** Under flags of Node.js that take something away, a cluster works or says what to do. */
+/**
+ * Tests that a cluster either works under restrictive Node.js flags, or fails with an error that
+ * says what to do.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -19,12 +22,15 @@ for (const flags of working) {
   });
 }
 
-test.serial('without the permission for threads, the error names the flag', async (t) => {
-  const printed = await runProgram('one-write', [], { flags: permission });
+test.serial(
+  'without permission to start threads, the error mentions --allow-worker, and threads: 0 works',
+  async (t) => {
+    const printed = await runProgram('one-write', [], { flags: permission });
 
-  t.regex(printed, /^RAFT_WORKER_FAILED .* --allow-worker\.$/);
-  t.is(await runProgram('one-write', ['{ "threads": 0 }'], { flags: permission }), '1');
-});
+    t.regex(printed, /^RAFT_WORKER_FAILED .* --allow-worker\.$/);
+    t.is(await runProgram('one-write', ['{ "threads": 0 }'], { flags: permission }), '1');
+  },
+);
 
 test.serial(
   'under the permission model, a dataDir is rejected immediately and is not created',

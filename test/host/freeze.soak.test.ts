@@ -1,4 +1,7 @@
-/** Time in which the process stands still counts for deadlines of keys, but not for time limits. */
+/**
+ * Tests that time during which the process is frozen counts toward TTLs, but not toward call
+ * timeouts.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -29,7 +32,7 @@ onLinux(
 );
 
 test.serial(
-  'a late check counts as a freeze only for the time in which the process used no CPU',
+  'a late timer check counts as a freeze only for the time during which the process used no CPU',
   (t) => {
     const watch = new Freezes(() => 0);
     const { user, system } = process.cpuUsage();

@@ -1,4 +1,7 @@
-/** What a program preloads runs in no node, unless a custom machine needs it. */
+/**
+ * Tests that the modules that an application preloads (with `--require` or `--import`) don't run in
+ * the nodes' threads, unless a custom state machine needs them.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -34,7 +37,7 @@ const launches: readonly (readonly [string, Launch, number])[] = [
 ];
 
 for (const [how, launch, threads] of launches) {
-  soak(`a preload of ${how} runs in no node`, async (t) => {
+  soak(`a module that is preloaded with ${how} does not run in the nodes' threads`, async (t) => {
     const cwd = emptyProject(t, files);
 
     t.is(await runProgram('one-write', [JSON.stringify({ threads })], { ...launch, cwd }), '1');
@@ -42,30 +45,39 @@ for (const [how, launch, threads] of launches) {
   });
 }
 
-soak('a preload that a custom machine does not need runs in no node', async (t) => {
-  const cwd = emptyProject(t, files);
-  const flags = ['-r', './count.cjs'];
+soak(
+  "a preloaded module that a custom state machine does not need does not run in the nodes' threads",
+  async (t) => {
+    const cwd = emptyProject(t, files);
+    const flags = ['-r', './count.cjs'];
 
-  t.is(await runProgram('one-write', withMachine(cwd, 'plain.js'), { flags, cwd }), 'plain');
-  t.is(runsIn(cwd), 1);
-});
+    t.is(await runProgram('one-write', withMachine(cwd, 'plain.js'), { flags, cwd }), 'plain');
+    t.is(runsIn(cwd), 1);
+  },
+);
 
-soak('the nodes get the one preload without which their machine does not load', async (t) => {
-  const cwd = emptyProject(t, files);
-  const flags = ['-r', './greeting.cjs', '-r', './count.cjs'];
+soak(
+  "the nodes' threads load only the preloaded module that their state machine needs",
+  async (t) => {
+    const cwd = emptyProject(t, files);
+    const flags = ['-r', './greeting.cjs', '-r', './count.cjs'];
 
-  t.is(await runProgram('one-write', withMachine(cwd, 'needy.js'), { flags, cwd }), 'hi');
-  t.is(runsIn(cwd), 1);
-});
+    t.is(await runProgram('one-write', withMachine(cwd, 'needy.js'), { flags, cwd }), 'hi');
+    t.is(runsIn(cwd), 1);
+  },
+);
 
-soak('a preload that creates a cluster with a missing machine is tried once', async (t) => {
-  const cwd = emptyProject(t, files);
+soak(
+  'a preloaded module that creates a cluster with a missing state machine is tried in only one thread',
+  async (t) => {
+    const cwd = emptyProject(t, files);
 
-  t.is(await runProgram('one-write', [], { flags: ['--import', './set-up.js'], cwd }), '1');
-  t.is(runsIn(cwd), 2);
-});
+    t.is(await runProgram('one-write', [], { flags: ['--import', './set-up.js'], cwd }), '1');
+    t.is(runsIn(cwd), 2);
+  },
+);
 
-test('a thread without preloads keeps its permissions and conditions', (t) => {
+test("a thread without preloads keeps the process's permission flags and export conditions", (t) => {
   const execArgv = ['--permission', '--allow-fs-read=/a', '-C', 'dev', '-r', 'apm', '--expose-gc'];
 
   const { execArgv: kept, env } = new Preloads(execArgv, '--allow-fs-write "/b \\"c\\""').only([]);
@@ -77,7 +89,7 @@ test('a thread without preloads keeps its permissions and conditions', (t) => {
   t.false('NODE_OPTIONS' in Object(env));
 });
 
-test('loaders are known by their package, and every thread needs that of Yarn', (t) => {
+test("loaders are recognized by their package, and Yarn's .pnp.cjs is required in every thread", (t) => {
   const loaders = ['ts-node/register', '/app/node_modules/tsx/dist/cjs/index.cjs', '/app/.pnp.cjs'];
   const others = ['tsx-metrics', '/app/node_modules/tsx/dist/preflight.cjs', '/tsx/register.js'];
   const execArgv = [...loaders, ...others].flatMap((name) => ['-r', name]);

@@ -1,4 +1,7 @@
-/** Runs a program of `fixtures` in a process of its own, because these tests change the host. */
+/**
+ * Runs a program from `fixtures` in a separate process, because these tests change the runtime
+ * environment.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -17,7 +20,7 @@ export function fixture(name: string): string {
   return fileURLToPath(new URL(`fixtures/${name}.js`, import.meta.url));
 }
 
-/** Resolves to what the program has printed. Rejects unless it ends by itself with 0. */
+/** Resolves to the program's output. Rejects unless it exits on its own with code 0. */
 export async function runProgram(
   name: string,
   args: readonly string[],

@@ -1,9 +1,12 @@
-/** `runtimes/` has the real libraries that replace `Promise`. */
+/**
+ * Tests balsa with a replaced global `Promise`, and with commit promises that misbehave.
+ * `runtimes/` tests the real libraries that replace `Promise`.
+ */
 import test from 'ava';
 import { connect, createCluster } from '../../src/index.js';
 import { runProgram } from './program.js';
 
-test('a replaced global Promise changes no result @slow', async (t) => {
+test('transactions and queues give the same results with a replaced global Promise @slow', async (t) => {
   t.deepEqual(JSON.parse(await runProgram('other-promise', [])), {
     runs: 1,
     nested: 'RAFT_INVALID_OPTION',
@@ -14,12 +17,12 @@ test('a replaced global Promise changes no result @slow', async (t) => {
 });
 
 const oddAnswers = {
-  'has no verdict': (commit) => commit.then(() => ({})),
+  'resolves without a result': (commit) => commit.then(() => ({})),
   'cannot be awaited': (commit) => Object.defineProperty(commit, 'then', { value: () => ({}) }),
 };
 
 for (const [what, spoil] of Object.entries(oddAnswers)) {
-  test(`a transaction whose commit ${what} fails, and does not run again`, async (t) => {
+  test(`a transaction whose commit ${what} fails with RAFT_BROKEN_INVARIANT, and is not retried`, async (t) => {
     await using cluster = await createCluster({ size: 1, threads: 0 });
     await using store = await connect(await cluster.port());
     const write = store.write.bind(store);

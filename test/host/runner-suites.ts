@@ -1,4 +1,4 @@
-/** One suite of tests with `balsa/test`, written out for each test runner. */
+/** Generates the same suite of `balsa/test` tests for each test runner. */
 import type { ProjectFiles } from '../package/project.js';
 
 /** The code that differs between runners. */
@@ -7,7 +7,9 @@ export interface Runner {
   readonly extension: 'js' | 'cjs';
   /** Runs the test files whose paths follow. */
   readonly command: string;
-  /** Defines `same`, its comparison, and `test`, whose tests run in turn and get a context. */
+  /**
+   * Code that defines the assertion `same`, and `test`, whose tests run serially and get a context.
+   */
   readonly head: string;
   /** Defines `fake`, `advance` and `unfake`. */
   readonly timers: string;
@@ -86,7 +88,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
   import { createTestCluster, simulate } from 'balsa/test';
   import { advance, fake, unfake } from './timers.EXTENSION';`;
 
-/** It repeats a write that may have been done, so only a fault can make it fail. */
+/** A buggy test that retries a write that may have been applied, so it fails only under a fault. */
 export const mistake = `
 const countsTwice = (compare) => async (sim) => {
   await sim.run('worker', async (store) => {
@@ -205,7 +207,9 @@ check('the cluster has ended with its test', async () => {
   await assert.rejects(cluster.get('k'), { code: 'RAFT_STOPPED' });
 });`;
 
-/** What comes before all other imports, and what defines `check`, by when the timers are faked. */
+/**
+ * For each way of faking timers, the code before all imports, and the code that defines `check`.
+ */
 const variants = {
   real: ['', 'const isFake = false; const check = test;'],
   fake: [

@@ -1,4 +1,7 @@
-/** The real test runners and tsx. Most come from the registry, so only the soak runs them. */
+/**
+ * Tests balsa and `balsa/test` under real test runners and tsx. Most of them are installed from the
+ * registry, so these tests are only part of the soak run.
+ */
 import assert from 'node:assert';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -83,7 +86,10 @@ function runFiles(
   return run(project, program, ...words, ...paths);
 }
 
-/** What the mistake of the suites gives in this process, which has another build of balsa. */
+/**
+ * Runs the suites' buggy test in this process, which has another build of balsa, and returns its
+ * error.
+ */
 function expectedFailure(): Promise<SimulationError> {
   const test = new Function('sleep', `${mistake} return countsTwice;`)(sleep)(assert.deepEqual);
   return simulate(test).catch((error) => error);
@@ -92,7 +98,7 @@ function expectedFailure(): Promise<SimulationError> {
 for (const runner of runners) {
   const { name, extension } = runner;
 
-  test.serial(`balsa/test works in ${name}, with real timers and with fakes`, async (t) => {
+  test.serial(`balsa/test works in ${name}, with real and with fake timers`, async (t) => {
     t.timeout(600_000);
     const { seed, faults } = await expectedFailure();
 
@@ -124,7 +130,7 @@ for (const runner of runners) {
   });
 }
 
-test.serial('a custom machine in TypeScript loads under tsx', async (t) => {
+test.serial('a custom state machine written in TypeScript loads under tsx', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, {
     'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
@@ -165,29 +171,35 @@ const machineProgram = `const outcomeOf = (file) =>
     await store.query(1);
   }).then(() => 'passed', (error) => error.message);`;
 
-test.serial('simulate checks state machines under Jest, Vitest and tsx', async (t) => {
-  t.timeout(600_000);
-  const imports = `import { pathToFileURL } from 'node:url';
+test.serial(
+  'simulate() detects nondeterministic state machines under Jest, Vitest and tsx',
+  async (t) => {
+    t.timeout(600_000);
+    const imports = `import { pathToFileURL } from 'node:url';
     import { openStore } from 'balsa'; import { simulate } from 'balsa/test';`;
-  const checks = `${machineProgram}
+    const checks = `${machineProgram}
     test('machines', async () => {
       expect(await outcomeOf('right.js')).toBe('passed');
       expect(await outcomeOf('zone.js')).toMatch(/time zone is used at .*zone.js:5:/);
     }, 300_000);`;
-  const files = {
-    'right.js': machineOf('', 'nowMs'),
-    'zone.js': machineOf('', 'new Date(nowMs).getHours()'),
-    'typed.ts': machineOf('', 'nowMs as number'),
-    'salted.ts': machineOf('const salt: number = Math.random();', 'salt'),
-    'machines.test.js': `import { expect, test } from 'vitest'; ${imports} ${checks}`,
-    'machines.jest.cjs': `${imports.replace(/import (.*?) from (.*?);/g, 'const $1 = require($2);')} ${checks}`,
-    'machines.ts': `${imports} ${machineProgram}
+    const files = {
+      'right.js': machineOf('', 'nowMs'),
+      'zone.js': machineOf('', 'new Date(nowMs).getHours()'),
+      'typed.ts': machineOf('', 'nowMs as number'),
+      'salted.ts': machineOf('const salt: number = Math.random();', 'salt'),
+      'machines.test.js': `import { expect, test } from 'vitest'; ${imports} ${checks}`,
+      'machines.jest.cjs': `${imports.replace(/import (.*?) from (.*?);/g, 'const $1 = require($2);')} ${checks}`,
+      'machines.ts': `${imports} ${machineProgram}
       console.log(await outcomeOf('typed.ts'), await outcomeOf('salted.ts'));`,
-  };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
+    };
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
 
-  await t.notThrowsAsync(run(project, 'npx', 'jest', '--testRegex', 'machines.jest.cjs'));
-  await t.notThrowsAsync(run(project, 'npx', 'vitest', 'run', 'machines.test.js'));
-  const { stdout } = await run(project, 'npx', 'tsx', 'machines.ts');
-  t.regex(stdout, /^passed Seed 1 failed: .*when the module loads.*generated at .*salted\.ts:1:/s);
-});
+    await t.notThrowsAsync(run(project, 'npx', 'jest', '--testRegex', 'machines.jest.cjs'));
+    await t.notThrowsAsync(run(project, 'npx', 'vitest', 'run', 'machines.test.js'));
+    const { stdout } = await run(project, 'npx', 'tsx', 'machines.ts');
+    t.regex(
+      stdout,
+      /^passed Seed 1 failed: .*when the module loads.*generated at .*salted\.ts:1:/s,
+    );
+  },
+);

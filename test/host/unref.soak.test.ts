@@ -1,4 +1,4 @@
-/** After `unref()`, a store keeps its process alive only while a call is under way. */
+/** Tests that after `unref()`, a store keeps its process alive only while a call is in flight. */
 
 import { machineOf } from '../sharing/peer/puppet.js';
 import { directoryOf } from '../support/directory.js';
@@ -9,7 +9,7 @@ const run = (options: object, ...words: string[]) =>
   runProgram('unref', [JSON.stringify(options), ...words]);
 
 soak(
-  'a host exits with its store still open, and the next process can use the store',
+  "a shared store's host exits with the store still open, and the next process can use the store",
   async (t) => {
     const options = { dataDir: directoryOf(t), shared: true, retry: true };
 
@@ -18,10 +18,13 @@ soak(
 );
 
 for (const threads of [0, 1, 3]) {
-  soak(`a store with ${threads} threads lets its process end`, async (t) => {
-    t.is(await run({ threads, retry: true }), '1');
-    t.is(await run({ threads, retry: true, dataDir: directoryOf(t) }, 'closes'), '1\nundefined');
-  });
+  soak(
+    `with threads: ${threads}, a process exits after unref() once its calls have finished`,
+    async (t) => {
+      t.is(await run({ threads, retry: true }), '1');
+      t.is(await run({ threads, retry: true, dataDir: directoryOf(t) }, 'closes'), '1\nundefined');
+    },
+  );
 }
 
 soak(

@@ -1,4 +1,7 @@
-/** What all calls have in common: their options, their outcomes, and the end of the store. */
+/**
+ * Tests what all store calls have in common: their options, their outcomes, and what happens when
+ * the store closes. Part of the store suite.
+ */
 
 import type { CallOptions, Store } from '../../../src/api/store.js';
 import { isRaftError } from '../../../src/base/errors.js';
@@ -17,7 +20,7 @@ const writes: readonly ((store: Store, options?: CallOptions) => Promise<unknown
   (store, options) => store.lock('l', options),
 ];
 
-/** How many of them can have a name. */
+/** How many of these writes accept `once: { session, serial }`. */
 const namedWrites = 6;
 
 const reads: readonly ((store: Store, options?: CallOptions) => Promise<unknown>)[] = [
@@ -30,7 +33,7 @@ const reads: readonly ((store: Store, options?: CallOptions) => Promise<unknown>
 ];
 
 export function testCalls(fact: Fact): void {
-  fact('a misspelt or wrong option is refused by every call', async (t, { store }) => {
+  fact('every call rejects a misspelled or invalid option', async (t, { store }) => {
     const wrong = [
       { timeoutMs: 0 },
       { timeoutMs: 1.5 },
@@ -52,41 +55,47 @@ export function testCalls(fact: Fact): void {
     t.is(await store.count(), 0);
   });
 
-  fact('a named write is done once, or its name is refused', async (t, { store, supports }) => {
-    const once = (serial: number) => ({ once: { session: 'suite', serial } }) as CallOptions;
-    await store.set('n', 1);
+  fact(
+    'a write with once: { session, serial } is applied once, or rejected by a store that lacks sessions',
+    async (t, { store, supports }) => {
+      const once = (serial: number) => ({ once: { session: 'suite', serial } }) as CallOptions;
+      await store.set('n', 1);
 
-    for (const [at, write] of writes.slice(0, namedWrites).entries()) {
-      const first = await write(store, once(at + 1)).catch((error: unknown) => error);
-      const { revision } = await store.set('between', at);
-      if (supports.namedWrites) {
-        t.deepEqual(await write(store, once(at + 1)), first, `${write}`);
-        t.is((await store.atomic().commit()).revision, revision, `${write}`);
-      } else {
-        t.true(isRaftError(first, 'RAFT_INVALID_OPTION'), `${write}`);
+      for (const [at, write] of writes.slice(0, namedWrites).entries()) {
+        const first = await write(store, once(at + 1)).catch((error: unknown) => error);
+        const { revision } = await store.set('between', at);
+        if (supports.namedWrites) {
+          t.deepEqual(await write(store, once(at + 1)), first, `${write}`);
+          t.is((await store.atomic().commit()).revision, revision, `${write}`);
+        } else {
+          t.true(isRaftError(first, 'RAFT_INVALID_OPTION'), `${write}`);
+        }
       }
-    }
-  });
+    },
+  );
 
-  fact('a call to a node that does not exist is refused', async (t, { store }) => {
+  fact('a call that names an unknown node fails with RAFT_UNKNOWN_NODE', async (t, { store }) => {
     for (const call of [...writes, ...reads]) {
       t.is(await codeOf(() => call(store, { node: 'nobody' })), 'RAFT_UNKNOWN_NODE', `${call}`);
     }
     t.is(await codeOf(() => store.watch('k', { node: 'nobody' }).next()), 'RAFT_UNKNOWN_NODE');
   });
 
-  fact('a call that was aborted before does nothing', async (t, { store }) => {
-    const reason = new Error('enough');
-    const signal = AbortSignal.abort(reason);
+  fact(
+    'a call whose signal is already aborted rejects with the reason and has no effect',
+    async (t, { store }) => {
+      const reason = new Error('enough');
+      const signal = AbortSignal.abort(reason);
 
-    for (const call of [...writes, ...reads]) {
-      t.is(await t.throwsAsync(call(store, { signal }), undefined, `${call}`), reason);
-    }
-    t.is(await store.count(), 0);
-  });
+      for (const call of [...writes, ...reads]) {
+        t.is(await t.throwsAsync(call(store, { signal }), undefined, `${call}`), reason);
+      }
+      t.is(await store.count(), 0);
+    },
+  );
 
   fact(
-    'a write that is aborted before its commit does not claim the outcome of the reason',
+    'a write that is aborted before its commit settles as not done, even if the abort reason says otherwise',
     async (t, { store }) => {
       const abort = new AbortController();
       await store.set('a', 'no number');
@@ -99,15 +108,18 @@ export function testCalls(fact: Fact): void {
     },
   );
 
-  fact('a weaker read sees what this client has written, from any node', async (t, { store }) => {
-    await store.set('a', 1);
+  fact(
+    "lease and linearizable reads see the client's last write, while a stale read may miss it",
+    async (t, { store }) => {
+      await store.set('a', 1);
 
-    t.is(await store.get('a', { consistency: 'lease' }), 1);
-    t.is(await store.get('a', { consistency: 'linearizable' }), 1);
-    t.true([1, undefined].includes(await store.get('a', { consistency: 'stale' })));
-  });
+      t.is(await store.get('a', { consistency: 'lease' }), 1);
+      t.is(await store.get('a', { consistency: 'linearizable' }), 1);
+      t.true([1, undefined].includes(await store.get('a', { consistency: 'stale' })));
+    },
+  );
 
-  fact('settle finds out what happened to a write without an answer', async (t, { store }) => {
+  fact('settle() never reports a wrong result for a write that timed out', async (t, { store }) => {
     const outcomes = await Promise.all(
       Array.from({ length: 200 }, async (_, at) => {
         try {
@@ -132,29 +144,33 @@ export function testCalls(fact: Fact): void {
     }
   });
 
-  fact('closing a store settles everything, and touches no other client', async (t, stage) => {
-    const { store } = stage;
-    const other = await stage.open();
-    await using _held = await store.lock('held');
-    await store.set('b', 1);
-    const entries = other.entries();
-    await entries.next();
-    const open = [
-      ...[...writes, ...reads].map((call) => call(other)),
-      other.watch({}).next(),
-      other.lock('held'),
-      other.transaction(() => new Promise(() => undefined)),
-    ].map((call) => codeOf(() => call));
+  fact(
+    "close() settles all pending calls, rejects later ones with RAFT_STOPPED, and doesn't affect other clients",
+    async (t, stage) => {
+      const { store } = stage;
+      const other = await stage.open();
+      await using _held = await store.lock('held');
+      await store.set('b', 1);
+      const entries = other.entries();
+      await entries.next();
+      const open = [
+        ...[...writes, ...reads].map((call) => call(other)),
+        other.watch({}).next(),
+        other.lock('held'),
+        other.transaction(() => new Promise(() => undefined)),
+      ].map((call) => codeOf(() => call));
 
-    await other.close();
+      await other.close();
 
-    for (const code of await Promise.all(open))
-      t.true(['done', 'RAFT_STOPPED'].includes(code), code);
-    for (const call of [...writes, ...reads]) t.is(await codeOf(() => call(other)), 'RAFT_STOPPED');
-    t.is(await codeOf(() => other.watch({}).next()), 'RAFT_STOPPED');
-    t.is(await codeOf(() => other.compact(1)), 'RAFT_STOPPED');
-    await other.close();
-    await other[Symbol.asyncDispose]();
-    t.is(await store.get('b'), 1);
-  });
+      for (const code of await Promise.all(open))
+        t.true(['done', 'RAFT_STOPPED'].includes(code), code);
+      for (const call of [...writes, ...reads])
+        t.is(await codeOf(() => call(other)), 'RAFT_STOPPED');
+      t.is(await codeOf(() => other.watch({}).next()), 'RAFT_STOPPED');
+      t.is(await codeOf(() => other.compact(1)), 'RAFT_STOPPED');
+      await other.close();
+      await other[Symbol.asyncDispose]();
+      t.is(await store.get('b'), 1);
+    },
+  );
 }

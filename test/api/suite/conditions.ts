@@ -1,27 +1,33 @@
-/** Writes that depend on what is there: conditions, `cas` and `increment`. */
+/**
+ * Tests writes that depend on the current value: conditions, `cas` and `increment`. Part of the
+ * store suite.
+ */
 import type { SetOptions } from '../../../src/api/store.js';
 import { codeOf, type Fact } from './stage.js';
 
 export function testConditions(fact: Fact): void {
-  fact('a set with ifPresent creates no key, and may keep the TTL', async (t, { store }) => {
-    const update = (value) => store.set('session', value, { ifPresent: true, keepTtl: true });
-    const { revision } = await store.set('other', 1);
+  fact(
+    'set() with ifPresent never creates a key, and can be combined with keepTtl',
+    async (t, { store }) => {
+      const update = (value) => store.set('session', value, { ifPresent: true, keepTtl: true });
+      const { revision } = await store.set('other', 1);
 
-    t.like(await update(1), { succeeded: false, revision, entry: undefined });
-    t.false(await store.has('session'));
-    await store.set('session', 1, { ttlMs: 60_000 });
+      t.like(await update(1), { succeeded: false, revision, entry: undefined });
+      t.false(await store.has('session'));
+      await store.set('session', 1, { ttlMs: 60_000 });
 
-    t.true((await update(2)).succeeded);
-    t.is(await store.get('session'), 2);
-    t.true((await store.ttl('session')) < 70_000);
-    for (const beside of [{ ifAbsent: true }, { ifRevision: revision }]) {
-      await t.throwsAsync(store.set('session', 3, { ifPresent: true, ...beside }), {
-        code: 'RAFT_INVALID_OPTION',
-      });
-    }
-  });
+      t.true((await update(2)).succeeded);
+      t.is(await store.get('session'), 2);
+      t.true((await store.ttl('session')) < 70_000);
+      for (const beside of [{ ifAbsent: true }, { ifRevision: revision }]) {
+        await t.throwsAsync(store.set('session', 3, { ifPresent: true, ...beside }), {
+          code: 'RAFT_INVALID_OPTION',
+        });
+      }
+    },
+  );
 
-  fact('ifAbsent sets only a key that does not exist', async (t, { store }) => {
+  fact('set() with ifAbsent writes only if the key does not exist', async (t, { store }) => {
     const first = await store.set('a', 1, { ifAbsent: true });
     t.like(first, { succeeded: true });
     t.false('entry' in first);
@@ -34,41 +40,47 @@ export function testConditions(fact: Fact): void {
     t.is(await store.get('a'), 1);
   });
 
-  fact('ifRevision sets only what has not changed since', async (t, { store }) => {
-    const first = await store.set('a', 1, { ifRevision: 0 });
-    const second = await store.set('a', 2, { ifRevision: first.revision });
-    t.true(first.succeeded && second.succeeded);
+  fact(
+    'set() with ifRevision writes only if the key still has that revision',
+    async (t, { store }) => {
+      const first = await store.set('a', 1, { ifRevision: 0 });
+      const second = await store.set('a', 2, { ifRevision: first.revision });
+      t.true(first.succeeded && second.succeeded);
 
-    for (const ifRevision of [0, first.revision, second.revision + 1]) {
-      const result = await store.set('a', 3, { ifRevision });
-      t.like(result, { succeeded: false, entry: { value: 2, revision: second.revision } });
-    }
-    const missing = await store.set('b', 3, { ifRevision: first.revision });
-    t.false(missing.succeeded);
-    t.is(missing.entry, undefined);
-    t.deepEqual(await store.getMany(['a', 'b']), [2, undefined]);
-  });
+      for (const ifRevision of [0, first.revision, second.revision + 1]) {
+        const result = await store.set('a', 3, { ifRevision });
+        t.like(result, { succeeded: false, entry: { value: 2, revision: second.revision } });
+      }
+      const missing = await store.set('b', 3, { ifRevision: first.revision });
+      t.false(missing.succeeded);
+      t.is(missing.entry, undefined);
+      t.deepEqual(await store.getMany(['a', 'b']), [2, undefined]);
+    },
+  );
 
-  fact('delete says how many keys it deleted', async (t, { store }) => {
-    const { revision } = await store.setMany([
-      ['a', 1],
-      ['b', 1],
-      ['c', 1],
-    ]);
+  fact(
+    'delete() reports how many keys it deleted, and respects ifRevision',
+    async (t, { store }) => {
+      const { revision } = await store.setMany([
+        ['a', 1],
+        ['b', 1],
+        ['c', 1],
+      ]);
 
-    t.like(await store.delete('a'), { succeeded: true, deleted: 1, existed: true });
-    t.like(await store.delete('a'), { succeeded: true, deleted: 0, existed: false });
-    t.like(await store.delete('b', { ifRevision: revision - 1 }), {
-      succeeded: false,
-      deleted: 0,
-      existed: false,
-      entry: { value: 1, revision },
-    });
-    t.like(await store.delete('b', { ifRevision: revision }), { succeeded: true, deleted: 1 });
-    t.is(await store.count(), 1);
-  });
+      t.like(await store.delete('a'), { succeeded: true, deleted: 1, existed: true });
+      t.like(await store.delete('a'), { succeeded: true, deleted: 0, existed: false });
+      t.like(await store.delete('b', { ifRevision: revision - 1 }), {
+        succeeded: false,
+        deleted: 0,
+        existed: false,
+        entry: { value: 1, revision },
+      });
+      t.like(await store.delete('b', { ifRevision: revision }), { succeeded: true, deleted: 1 });
+      t.is(await store.count(), 1);
+    },
+  );
 
-  fact('conditions and times that contradict each other are refused', async (t, { store }) => {
+  fact('contradictory or invalid conditions and TTL options are rejected', async (t, { store }) => {
     const wrong: readonly SetOptions[] = [
       { ifAbsent: true, ifRevision: 1 },
       { ttlMs: 60_000, leaseId: 'abc' },
@@ -85,29 +97,35 @@ export function testConditions(fact: Fact): void {
     t.is(await store.count(), 0);
   });
 
-  fact('cas compares the value; undefined stands for no key', async (t, { store }) => {
-    t.like(await store.cas('a', 1, 2), { succeeded: false });
-    t.like(await store.cas('a', undefined, { n: 1 }), { succeeded: true });
-    t.like(await store.cas('a', undefined, 2), { succeeded: false, entry: { value: { n: 1 } } });
-    t.like(await store.cas('a', { n: 2 }, 2), { succeeded: false, entry: { value: { n: 1 } } });
-    t.like(await store.cas('a', { n: 1 }, 2), { succeeded: true });
-    t.like(await store.cas('a', 2, undefined), { succeeded: true });
-    t.like(await store.cas('a', undefined, undefined), { succeeded: true });
-    t.is(await store.get('a'), undefined);
-  });
+  fact(
+    'cas() compares by value, and undefined means that the key does not exist',
+    async (t, { store }) => {
+      t.like(await store.cas('a', 1, 2), { succeeded: false });
+      t.like(await store.cas('a', undefined, { n: 1 }), { succeeded: true });
+      t.like(await store.cas('a', undefined, 2), { succeeded: false, entry: { value: { n: 1 } } });
+      t.like(await store.cas('a', { n: 2 }, 2), { succeeded: false, entry: { value: { n: 1 } } });
+      t.like(await store.cas('a', { n: 1 }, 2), { succeeded: true });
+      t.like(await store.cas('a', 2, undefined), { succeeded: true });
+      t.like(await store.cas('a', undefined, undefined), { succeeded: true });
+      t.is(await store.get('a'), undefined);
+    },
+  );
 
-  fact('of many cas with the same expectation, one succeeds', async (t, { store }) => {
-    await store.set('a', 0);
+  fact(
+    'exactly one of 20 concurrent cas() calls with the same expected value succeeds',
+    async (t, { store }) => {
+      await store.set('a', 0);
 
-    const results = await Promise.all(
-      Array.from({ length: 20 }, (_, at) => store.cas('a', 0, at + 1)),
-    );
+      const results = await Promise.all(
+        Array.from({ length: 20 }, (_, at) => store.cas('a', 0, at + 1)),
+      );
 
-    t.is(results.filter(({ succeeded }) => succeeded).length, 1);
-    t.true(results[((await store.get<number>('a')) ?? 0) - 1]?.succeeded);
-  });
+      t.is(results.filter(({ succeeded }) => succeeded).length, 1);
+      t.true(results[((await store.get<number>('a')) ?? 0) - 1]?.succeeded);
+    },
+  );
 
-  fact('increment adds to a number, and begins at 0', async (t, { store }) => {
+  fact('increment() adds to a number, and treats a missing key as 0', async (t, { store }) => {
     t.is(await store.increment('n'), 1);
     t.is(await store.increment('n', 41), 42);
     t.is(await store.increment('n', -0.5), 41.5);
@@ -116,74 +134,86 @@ export function testConditions(fact: Fact): void {
     t.like(await store.entry('n'), { version: 3 });
   });
 
-  fact('concurrent increments all count', async (t, { store, open }) => {
-    const clients = [store, await open()];
+  fact(
+    '100 concurrent increments from two clients each return a distinct sum',
+    async (t, { store, open }) => {
+      const clients = [store, await open()];
 
-    const sums = await Promise.all(
-      Array.from({ length: 100 }, (_, at) => clients[at % 2]?.increment('n')),
-    );
+      const sums = await Promise.all(
+        Array.from({ length: 100 }, (_, at) => clients[at % 2]?.increment('n')),
+      );
 
-    // Which client is first does not matter.
-    const sorted = sums.toSorted((a = 0, b = 0) => a - b);
-    t.deepEqual(
-      sorted,
-      Array.from({ length: 100 }, (_, at) => at + 1),
-    );
-    t.is(await store.get('n'), 100);
-  });
+      // Which client is first does not matter.
+      const sorted = sums.toSorted((a = 0, b = 0) => a - b);
+      t.deepEqual(
+        sorted,
+        Array.from({ length: 100 }, (_, at) => at + 1),
+      );
+      t.is(await store.get('n'), 100);
+    },
+  );
 
-  fact('an increment that would reach infinity is refused', async (t, { store }) => {
-    await store.set('n', Number.MAX_VALUE);
+  fact(
+    'an increment that would overflow to Infinity fails with RAFT_NOT_A_NUMBER',
+    async (t, { store }) => {
+      await store.set('n', Number.MAX_VALUE);
 
-    t.is(await codeOf(() => store.increment('n', Number.MAX_VALUE)), 'RAFT_NOT_A_NUMBER');
-    t.is(await store.get('n'), Number.MAX_VALUE);
-  });
+      t.is(await codeOf(() => store.increment('n', Number.MAX_VALUE)), 'RAFT_NOT_A_NUMBER');
+      t.is(await store.get('n'), Number.MAX_VALUE);
+    },
+  );
 
-  fact('an increment whose sum is too large to be exact is refused', async (t, { store }) => {
-    const max = Number.MAX_SAFE_INTEGER;
-    const ways = {
-      increment: (by) => store.increment('n', by),
-      once: (by) => store.increment('n', by, { once: 'refused' }),
-      atomic: (by) => store.atomic().set('other', 1).increment('n', by).commit(),
-      transaction: (by) => store.transaction((tx) => [tx.set('other', 1), tx.increment('n', by)]),
-      read: (by) => store.transaction((tx) => tx.increment('n', by) ?? tx.get('n')),
-    };
-    const refused = [
-      [max, 1],
-      [-max, -2],
-      [max + 1, 1],
-      [1, 1e20],
-    ];
+  fact(
+    'an increment whose sum is too large to be exact fails with RAFT_NOT_A_NUMBER',
+    async (t, { store }) => {
+      const max = Number.MAX_SAFE_INTEGER;
+      const ways = {
+        increment: (by) => store.increment('n', by),
+        once: (by) => store.increment('n', by, { once: 'refused' }),
+        atomic: (by) => store.atomic().set('other', 1).increment('n', by).commit(),
+        transaction: (by) => store.transaction((tx) => [tx.set('other', 1), tx.increment('n', by)]),
+        read: (by) => store.transaction((tx) => tx.increment('n', by) ?? tx.get('n')),
+      };
+      const refused = [
+        [max, 1],
+        [-max, -2],
+        [max + 1, 1],
+        [1, 1e20],
+      ];
 
-    for (const [number, by] of refused) {
-      await store.set('n', number);
-      for (const [name, add] of Object.entries(ways))
-        t.is(await codeOf(() => add(by)), 'RAFT_NOT_A_NUMBER', `${name}: ${number} + ${by}`);
-      t.deepEqual(await store.getMany(['n', 'other']), [number, undefined]);
-    }
-    const twice = (tx) => [tx.increment('new', max), tx.increment('new', 2)];
-    t.is(await codeOf(() => store.transaction(twice)), 'RAFT_NOT_A_NUMBER');
-    const accepted = [
-      [max - 1, 1],
-      [max + 1, -1],
-      [1e20, 1e20],
-      [0.1, 0.2],
-    ];
-    for (const [number, by] of accepted) {
-      await store.set('n', number);
-      t.is(await store.increment('n', by), number + by);
-    }
-  });
+      for (const [number, by] of refused) {
+        await store.set('n', number);
+        for (const [name, add] of Object.entries(ways))
+          t.is(await codeOf(() => add(by)), 'RAFT_NOT_A_NUMBER', `${name}: ${number} + ${by}`);
+        t.deepEqual(await store.getMany(['n', 'other']), [number, undefined]);
+      }
+      const twice = (tx) => [tx.increment('new', max), tx.increment('new', 2)];
+      t.is(await codeOf(() => store.transaction(twice)), 'RAFT_NOT_A_NUMBER');
+      const accepted = [
+        [max - 1, 1],
+        [max + 1, -1],
+        [1e20, 1e20],
+        [0.1, 0.2],
+      ];
+      for (const [number, by] of accepted) {
+        await store.set('n', number);
+        t.is(await store.increment('n', by), number + by);
+      }
+    },
+  );
 
-  fact('only a number can be incremented, and only by a number', async (t, { store }) => {
-    await store.set('a', '1');
+  fact(
+    'increment() rejects a stored value that is not a number, and an amount that is not a finite number',
+    async (t, { store }) => {
+      await store.set('a', '1');
 
-    const refusal = { code: 'RAFT_NOT_A_NUMBER', details: { outcome: 'rejected', key: 'a' } };
-    t.like(await t.throwsAsync(store.increment(Buffer.from('a'))), refusal);
-    t.like(await t.throwsAsync(store.atomic().set('b', 1).increment('a').commit()), refusal);
-    for (const by of [Number.NaN, Number.POSITIVE_INFINITY, '1' as unknown as number]) {
-      t.is(await codeOf(() => store.increment('n', by)), 'RAFT_INVALID_OPTION');
-    }
-    t.deepEqual(await store.getMany(['a', 'b', 'n']), ['1', undefined, undefined]);
-  });
+      const refusal = { code: 'RAFT_NOT_A_NUMBER', details: { outcome: 'rejected', key: 'a' } };
+      t.like(await t.throwsAsync(store.increment(Buffer.from('a'))), refusal);
+      t.like(await t.throwsAsync(store.atomic().set('b', 1).increment('a').commit()), refusal);
+      for (const by of [Number.NaN, Number.POSITIVE_INFINITY, '1' as unknown as number]) {
+        t.is(await codeOf(() => store.increment('n', by)), 'RAFT_INVALID_OPTION');
+      }
+      t.deepEqual(await store.getMany(['a', 'b', 'n']), ['1', undefined, undefined]);
+    },
+  );
 }

@@ -1,4 +1,7 @@
-/** The objects that a store passes to a callback can be destructured. */
+/**
+ * Tests that the objects that a store passes to callbacks can be destructured. Part of the store
+ * suite.
+ */
 import { callDestructured, storeCalls } from '../../support/destructuring.js';
 import type { Fact } from './stage.js';
 
@@ -25,7 +28,7 @@ export function testDestructuring(fact: Fact): void {
     t.deepEqual([keys, await store.get('a')], [['a'], 1]);
   });
 
-  fact('every method of a locked store can be destructured', (t, { store }) =>
+  fact('every method of the store that withLock() provides can be destructured', (t, { store }) =>
     store.withLock('outer', (locked) =>
       callDestructured(t, locked, Object.keys(locked), storeCalls),
     ),

@@ -1,6 +1,7 @@
 /**
- * Every read and every condition treats a key as missing once its TTL has run out. Each call is the
- * first one to meet its key, so it can't profit from a deletion that another call has caused.
+ * Tests that every read and condition treats a key as missing once its TTL has passed. Each call is
+ * the first to encounter its expired key, so it can't benefit from a deletion that another call has
+ * triggered. Part of the store suite.
  */
 import type { Store } from '../../../src/api/store.js';
 import { sleep } from '../../../src/base/time/clock.js';
@@ -97,7 +98,7 @@ export function testExpiredKeys(fact: Fact): void {
     }
   });
 
-  fact('an idempotency key is free again after its TTL', async (t, { store, supports }) => {
+  fact('an idempotency key can be reused after its ttlMs', async (t, { store, supports }) => {
     const once = { key: 'brief', ttlMs };
     await store.set('a', 1, { once });
     await sleep(supports.clock, ttlMs + 2);
@@ -105,15 +106,18 @@ export function testExpiredKeys(fact: Fact): void {
     t.like(await store.cas('a', 2, 3, { once }), { succeeded: false, entry: { value: 1 } });
   });
 
-  fact('a watch gets an expiry before the write that relied on it', async (t, stage) => {
-    const { store, supports } = stage;
-    const { revision: since } = await store.set('a', 1, { ttlMs });
-    await using watch = store.watch({ prefix: '' }, { since });
-    await sleep(supports.clock, ttlMs + 2);
+  fact(
+    "a watch reports a key's expiry before the write that relied on the key being gone",
+    async (t, stage) => {
+      const { store, supports } = stage;
+      const { revision: since } = await store.set('a', 1, { ttlMs });
+      await using watch = store.watch({ prefix: '' }, { since });
+      await sleep(supports.clock, ttlMs + 2);
 
-    await store.set('a', 2, { ifAbsent: true });
-    await store.set('end', 1);
+      await store.set('a', 2, { ifAbsent: true });
+      await store.set('end', 1);
 
-    t.deepEqual((await until(watch, 'end')).map(inShort), ['-a', 'a=2', 'end=1']);
-  });
+      t.deepEqual((await until(watch, 'end')).map(inShort), ['-a', 'a=2', 'end=1']);
+    },
+  );
 }

@@ -1,4 +1,7 @@
-/** Revisions: one counter for the whole store, and reads of the past. */
+/**
+ * Tests revisions, the store-wide counter of writes, and reads of past revisions. Part of the store
+ * suite.
+ */
 import type { ReadOptions, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, setAll } from './stage.js';
 
@@ -8,33 +11,36 @@ async function now(store: Store): Promise<number> {
 }
 
 export function testHistory(fact: Fact): void {
-  fact('a write takes one revision, however many keys it changes', async (t, { store }) => {
-    const start = await now(store);
+  fact(
+    'a write creates exactly one revision, however many keys it changes',
+    async (t, { store }) => {
+      const start = await now(store);
 
-    const writes = [
-      () => store.set('a', 1),
-      () => store.set('a', 1),
-      () =>
-        store.setMany([
-          ['b', 1],
-          ['c', 1],
-          ['d', 1],
-        ]),
-      () => store.cas('a', 1, 2),
-      () => store.atomic().set('a', 3).delete('b').increment('n').commit(),
-      () => store.delete({ prefix: '' }),
-    ];
-    for (const [at, write] of writes.entries()) {
-      t.like(await write(), { succeeded: true, revision: start + 1 + at }, `${write}`);
-    }
-    await store.increment('n');
-    await store.transaction((tx) => tx.set('a', 1));
+      const writes = [
+        () => store.set('a', 1),
+        () => store.set('a', 1),
+        () =>
+          store.setMany([
+            ['b', 1],
+            ['c', 1],
+            ['d', 1],
+          ]),
+        () => store.cas('a', 1, 2),
+        () => store.atomic().set('a', 3).delete('b').increment('n').commit(),
+        () => store.delete({ prefix: '' }),
+      ];
+      for (const [at, write] of writes.entries()) {
+        t.like(await write(), { succeeded: true, revision: start + 1 + at }, `${write}`);
+      }
+      await store.increment('n');
+      await store.transaction((tx) => tx.set('a', 1));
 
-    t.is(await now(store), start + writes.length + 2);
-  });
+      t.is(await now(store), start + writes.length + 2);
+    },
+  );
 
   fact(
-    'what changes nothing takes no revision',
+    'a call that changes nothing creates no revision',
     async (t, { store }) => {
       const { revision } = await store.set('a', 1);
 
@@ -60,30 +66,33 @@ export function testHistory(fact: Fact): void {
     'visibleRevisions',
   );
 
-  fact('an entry counts its versions, and begins anew after a delete', async (t, { store }) => {
-    const first = await store.set('a', 'x');
-    t.like(await store.entry('a'), {
-      key: 'a',
-      value: 'x',
-      version: 1,
-      createRevision: first.revision,
-      revision: first.revision,
-      leaseId: undefined,
-    });
+  fact(
+    "an entry's version increases with each write, and restarts at 1 after a delete",
+    async (t, { store }) => {
+      const first = await store.set('a', 'x');
+      t.like(await store.entry('a'), {
+        key: 'a',
+        value: 'x',
+        version: 1,
+        createRevision: first.revision,
+        revision: first.revision,
+        leaseId: undefined,
+      });
 
-    const second = await store.set('a', 'x');
-    t.like(await store.entry('a'), {
-      version: 2,
-      createRevision: first.revision,
-      revision: second.revision,
-    });
+      const second = await store.set('a', 'x');
+      t.like(await store.entry('a'), {
+        version: 2,
+        createRevision: first.revision,
+        revision: second.revision,
+      });
 
-    await store.delete('a');
-    const { revision } = await store.set('a', 'x');
-    t.like(await store.entry('a'), { version: 1, createRevision: revision, revision });
-  });
+      await store.delete('a');
+      const { revision } = await store.set('a', 'x');
+      t.like(await store.entry('a'), { version: 1, createRevision: revision, revision });
+    },
+  );
 
-  fact('the index of a write rises', async (t, { store }) => {
+  fact('each write returns a higher index than the previous one', async (t, { store }) => {
     let last = 0;
     for (let count = 0; count < 5; count++) {
       const { index } = await store.set('a', count);
@@ -92,7 +101,7 @@ export function testHistory(fact: Fact): void {
     }
   });
 
-  fact('every read can look at a past revision', async (t, { store }) => {
+  fact('every kind of read can read a past revision', async (t, { store }) => {
     const { revision } = await store.setMany([
       ['a', 1],
       ['b', 1],
@@ -116,7 +125,7 @@ export function testHistory(fact: Fact): void {
     t.deepEqual(await store.getMany(['a', 'b', 'c']), [2, undefined, 2]);
   });
 
-  fact('a revision that does not exist yet cannot be read', async (t, { store }) => {
+  fact('reading or compacting a future revision is rejected', async (t, { store }) => {
     const revision = (await now(store)) + 100;
 
     for (const read of readsOf(store, { revision })) {
@@ -125,46 +134,55 @@ export function testHistory(fact: Fact): void {
     t.is(await codeOf(() => store.compact(revision)), 'RAFT_INVALID_OPTION');
   });
 
-  fact('compact forgets the past before a revision, and keeps it', async (t, { store }) => {
-    const before = await store.set('a', 1);
-    const { revision } = await store.set('a', 2);
-    await store.set('a', 3);
+  fact(
+    'compact() keeps the given revision readable, and earlier ones fail with RAFT_COMPACTED',
+    async (t, { store }) => {
+      const before = await store.set('a', 1);
+      const { revision } = await store.set('a', 2);
+      await store.set('a', 3);
 
-    await store.compact(revision);
+      await store.compact(revision);
 
-    t.is(await store.get('a', { revision }), 2);
-    t.is(await store.get('a'), 3);
-    for (const read of readsOf(store, { revision: before.revision })) {
-      await t.throwsAsync(async () => await read(), { code: 'RAFT_COMPACTED' }, `${read}`);
-    }
-    const error = await t.throwsAsync(store.get('a', { revision: before.revision }));
-    t.like(error, { details: { revision, outcome: 'rejected' } });
-    t.is(await codeOf(() => store.compact(revision)), 'RAFT_COMPACTED');
-  });
+      t.is(await store.get('a', { revision }), 2);
+      t.is(await store.get('a'), 3);
+      for (const read of readsOf(store, { revision: before.revision })) {
+        await t.throwsAsync(async () => await read(), { code: 'RAFT_COMPACTED' }, `${read}`);
+      }
+      const error = await t.throwsAsync(store.get('a', { revision: before.revision }));
+      t.like(error, { details: { revision, outcome: 'rejected' } });
+      t.is(await codeOf(() => store.compact(revision)), 'RAFT_COMPACTED');
+    },
+  );
 
-  fact('what one client was told, every client sees', async (t, { store, open }) => {
-    const other = await open();
-    for (let count = 0; count < 50; count++) {
-      const { revision } = await store.set('a', count);
+  fact(
+    'a write that was acknowledged to one client is immediately visible to another',
+    async (t, { store, open }) => {
+      const other = await open();
+      for (let count = 0; count < 50; count++) {
+        const { revision } = await store.set('a', count);
 
-      t.like(await other.entry('a'), { value: count, revision });
-    }
-  });
+        t.like(await other.entry('a'), { value: count, revision });
+      }
+    },
+  );
 
-  fact('a getMany sees one revision while others write', async (t, { store, open }) => {
-    const other = await open();
-    const keys = ['a', 'b', 'c'];
-    const writes = setAll(
-      { set: (_, value) => other.setMany(keys.map((key) => [key, value])) } as Store,
-      Array.from({ length: 100 }, (_, count) => ['all', count] as const),
-    );
+  fact(
+    'getMany() reads all keys at one revision while another client writes',
+    async (t, { store, open }) => {
+      const other = await open();
+      const keys = ['a', 'b', 'c'];
+      const writes = setAll(
+        { set: (_, value) => other.setMany(keys.map((key) => [key, value])) } as Store,
+        Array.from({ length: 100 }, (_, count) => ['all', count] as const),
+      );
 
-    for (let count = 0; count < 50; count++) {
-      const values = await store.getMany(keys);
-      t.is(new Set(values).size, 1, `${values}`);
-    }
-    await writes;
-  });
+      for (let count = 0; count < 50; count++) {
+        const values = await store.getMany(keys);
+        t.is(new Set(values).size, 1, `${values}`);
+      }
+      await writes;
+    },
+  );
 }
 
 function readsOf(store: Store, options: ReadOptions): (() => unknown)[] {

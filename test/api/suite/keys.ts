@@ -1,4 +1,7 @@
-/** Keys and values: what may be one, and what comes back. */
+/**
+ * Tests which keys and values the store accepts, and that it returns them unchanged. Part of the
+ * store suite.
+ */
 import type { Key, Store, Value } from '../../../src/api/store.js';
 import { all, codeOf, type Fact } from './stage.js';
 
@@ -27,7 +30,7 @@ const richValues: readonly Value[] = [
   'half \ud800',
 ];
 
-/** The first has no text in UTF-8. */
+/** Unusual keys. The first is not valid UTF-8. */
 const strangeKeys: readonly Key[] = [
   new Uint8Array([0xff, 0x61, 0xc3]),
   new Uint8Array([0]),
@@ -66,13 +69,13 @@ const callsWithKey: readonly ((store: Store, key: Key) => unknown)[] = [
 ];
 
 export function testKeys(fact: Fact): void {
-  fact('a key that does not exist has no value and no entry', async (t, { store }) => {
+  fact('get(), entry() and getMany() return undefined for a missing key', async (t, { store }) => {
     t.is(await store.get('a'), undefined);
     t.is(await store.entry('a'), undefined);
     t.deepEqual(await store.getMany(['a', 'b']), [undefined, undefined]);
   });
 
-  fact('a value comes back as it was', async (t, { store }) => {
+  fact('JSON values are read back unchanged', async (t, { store }) => {
     for (const value of plainValues) {
       await store.set('a', value);
 
@@ -83,7 +86,7 @@ export function testKeys(fact: Fact): void {
   });
 
   fact(
-    'a value is whatever structuredClone accepts',
+    'values such as dates, maps and byte arrays are read back unchanged, and a function is rejected',
     async (t, { store }) => {
       for (const value of richValues) {
         await store.set('a', value);
@@ -95,28 +98,31 @@ export function testKeys(fact: Fact): void {
     'anyValue',
   );
 
-  fact('a value is encoded within the call: later changes do not matter', async (t, { store }) => {
-    const value = { count: 1 };
+  fact(
+    'modifying a value after the write call does not change what is stored',
+    async (t, { store }) => {
+      const value = { count: 1 };
 
-    const calls = [
-      store.set('set', value),
-      store.setMany([['many', value]]),
-      store.cas('cas', undefined, value),
-      store.atomic().set('atomic', value).commit(),
-      store.transaction((tx) => {
-        const own = { count: 1 };
-        tx.set('tx', own);
-        own.count = 2;
-      }),
-    ];
-    value.count = 3;
-    await Promise.all(calls);
+      const calls = [
+        store.set('set', value),
+        store.setMany([['many', value]]),
+        store.cas('cas', undefined, value),
+        store.atomic().set('atomic', value).commit(),
+        store.transaction((tx) => {
+          const own = { count: 1 };
+          tx.set('tx', own);
+          own.count = 2;
+        }),
+      ];
+      value.count = 3;
+      await Promise.all(calls);
 
-    const keys = ['set', 'many', 'cas', 'atomic', 'tx'];
-    t.deepEqual(await store.getMany(keys), Array(5).fill({ count: 1 }));
-  });
+      const keys = ['set', 'many', 'cas', 'atomic', 'tx'];
+      t.deepEqual(await store.getMany(keys), Array(5).fill({ count: 1 }));
+    },
+  );
 
-  fact('undefined is no value', async (t, { store }) => {
+  fact('every kind of set rejects undefined as a value', async (t, { store }) => {
     t.is(await codeOf(() => store.set('a', undefined)), 'RAFT_INVALID_OPTION');
     t.is(await codeOf(() => store.setMany([['a', undefined]])), 'RAFT_INVALID_OPTION');
     t.is(await codeOf(() => store.atomic().set('a', undefined).commit()), 'RAFT_INVALID_OPTION');
@@ -127,7 +133,7 @@ export function testKeys(fact: Fact): void {
     t.is(await store.count(), 0);
   });
 
-  fact('text and its bytes are the same key', async (t, { store }) => {
+  fact('a string and its UTF-8 bytes are the same key', async (t, { store }) => {
     await store.set(Buffer.from('ä'), 1);
 
     t.is(await store.get('ä'), 1);
@@ -135,17 +141,20 @@ export function testKeys(fact: Fact): void {
     t.is(await store.increment('ä'), 2);
   });
 
-  fact('every key comes back as a text that is accepted as this key', async (t, { store }) => {
-    for (const key of strangeKeys) await store.set(key, 1);
+  fact(
+    'keys() returns every key, even invalid UTF-8, as a string that identifies the same key',
+    async (t, { store }) => {
+      for (const key of strangeKeys) await store.set(key, 1);
 
-    const keys = await all(store.keys());
+      const keys = await all(store.keys());
 
-    t.is(keys.length, strangeKeys.length);
-    for (const key of keys) t.is((await store.entry(key))?.key, key);
-    for (const key of keys) t.is((await store.delete(key)).deleted, 1);
-  });
+      t.is(keys.length, strangeKeys.length);
+      for (const key of keys) t.is((await store.entry(key))?.key, key);
+      for (const key of keys) t.is((await store.delete(key)).deleted, 1);
+    },
+  );
 
-  fact('a key has at least one byte, and is text or bytes', async (t, { store }) => {
+  fact('a key that is neither a well-formed string nor bytes is rejected', async (t, { store }) => {
     for (const key of wrongKeys) {
       for (const call of callsWithKey) {
         t.is(await codeOf(() => call(store, key as Key)), 'RAFT_INVALID_OPTION', `${call} ${key}`);
@@ -154,7 +163,7 @@ export function testKeys(fact: Fact): void {
     t.is(await store.count(), 0);
   });
 
-  fact('a key has at most 1,024 bytes', async (t, { store }) => {
+  fact('a key longer than 1,024 bytes fails with RAFT_KEY_TOO_LONG', async (t, { store }) => {
     for (const key of ['k'.repeat(1_025), 'ä'.repeat(513), new Uint8Array(1_025)]) {
       for (const call of callsWithKey) {
         t.is(await codeOf(() => call(store, key)), 'RAFT_KEY_TOO_LONG', `${call}`);
@@ -164,7 +173,7 @@ export function testKeys(fact: Fact): void {
   });
 
   fact(
-    'peek returns at once what get resolves to, or says that get will answer',
+    'peek() synchronously returns the current value, or throws RAFT_TRY_GET',
     async (t, { store, open }) => {
       const other = await open();
       let answers = 0;

@@ -1,4 +1,7 @@
-/** `move`: an atomic write that renames the first keys of a range. */
+/**
+ * Tests `move`, a step of an atomic write that renames the first keys under a prefix. Part of the
+ * store suite.
+ */
 import type { Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';
 
@@ -13,24 +16,27 @@ export function testMove(fact: Fact, longFact: Fact): void {
 }
 
 function testResults(fact: Fact): void {
-  fact('a move renames the first keys, with the other writes', async (t, stage) => {
-    const store = stage.store as Store;
-    await store.setMany(Object.entries({ t: 0, 't/': 1, 't/c': 3, 't/b': 2, t0: 4, old: 5 }));
-    const watch = store.watch({ prefix: '' });
+  fact(
+    'move() renames the first keys of a prefix in the same revision as the other writes',
+    async (t, stage) => {
+      const store = stage.store as Store;
+      await store.setMany(Object.entries({ t: 0, 't/': 1, 't/c': 3, 't/b': 2, t0: 4, old: 5 }));
+      const watch = store.watch({ prefix: '' });
 
-    const write = store.atomic().move({ prefix: 't/', limit: 2 }, 'doing/');
-    const result = await write.delete('old').increment('n').commit();
+      const write = store.atomic().move({ prefix: 't/', limit: 2 }, 'doing/');
+      const result = await write.delete('old').increment('n').commit();
 
-    t.like(result, { succeeded: true, hasMore: true });
-    t.deepEqual(result.moved, await all(store.entries({ prefix: 'doing/' })));
-    t.like(result.moved[1], { key: 'doing/b', value: 2, version: 1, revision: result.revision });
-    const [seen] = await until(watch, 'n');
-    t.is(seen?.revision, result.revision);
-    t.is(seen && inShort(seen), '-old n=1 doing/=1 -t/ doing/b=2 -t/b');
-    t.deepEqual(await all(store.keys({ prefix: 't' })), ['t', 't/c', 't0']);
-  });
+      t.like(result, { succeeded: true, hasMore: true });
+      t.deepEqual(result.moved, await all(store.entries({ prefix: 'doing/' })));
+      t.like(result.moved[1], { key: 'doing/b', value: 2, version: 1, revision: result.revision });
+      const [seen] = await until(watch, 'n');
+      t.is(seen?.revision, result.revision);
+      t.is(seen && inShort(seen), '-old n=1 doing/=1 -t/ doing/b=2 -t/b');
+      t.deepEqual(await all(store.keys({ prefix: 't' })), ['t', 't/c', 't0']);
+    },
+  );
 
-  fact('a move says whether keys are left, and an empty range is no failure', async (t, stage) => {
+  fact('move() reports hasMore, and succeeds if there are no keys to move', async (t, stage) => {
     const store = stage.store as Store;
     await store.setMany(numbered(3, 'a/'));
     await store.delete('a/0002');
@@ -46,25 +52,33 @@ function testResults(fact: Fact): void {
     t.is(await store.get('n'), 1);
   });
 
-  fact('a moved key keeps its TTL or its lease, and replaces the target', async (t, stage) => {
-    const store = stage.store as Store;
-    const lease = await store.lease();
-    await store.set('a/lease', 1, { leaseId: lease.id });
-    await store.set('a/plain', 2);
-    await store.set('a/ttl', 3, { ttlMs: 600_000 });
-    const first = await store.set('b/plain', 'old', { leaseId: lease.id });
+  fact(
+    'a moved key keeps its TTL or lease, and overwrites an existing target key',
+    async (t, stage) => {
+      const store = stage.store as Store;
+      const lease = await store.lease();
+      await store.set('a/lease', 1, { leaseId: lease.id });
+      await store.set('a/plain', 2);
+      await store.set('a/ttl', 3, { ttlMs: 600_000 });
+      const first = await store.set('b/plain', 'old', { leaseId: lease.id });
 
-    const { moved } = await store.atomic().move({ prefix: 'a/', limit: 8 }, 'b/').commit();
+      const { moved } = await store.atomic().move({ prefix: 'a/', limit: 8 }, 'b/').commit();
 
-    t.deepEqual(moved, await all(store.entries({ prefix: 'b/' })));
-    t.like(moved[1], { value: 2, version: 2, createRevision: first.revision, leaseId: undefined });
-    const leftMs = (await store.ttl('b/ttl')) ?? 0;
-    t.true(leftMs > 500_000 && leftMs < 700_000, `${leftMs}`);
-    await lease.close();
-    t.deepEqual(await all(store.keys({ prefix: '' })), ['b/plain', 'b/ttl']);
-  });
+      t.deepEqual(moved, await all(store.entries({ prefix: 'b/' })));
+      t.like(moved[1], {
+        value: 2,
+        version: 2,
+        createRevision: first.revision,
+        leaseId: undefined,
+      });
+      const leftMs = (await store.ttl('b/ttl')) ?? 0;
+      t.true(leftMs > 500_000 && leftMs < 700_000, `${leftMs}`);
+      await lease.close();
+      t.deepEqual(await all(store.keys({ prefix: '' })), ['b/plain', 'b/ttl']);
+    },
+  );
 
-  fact('a move sees the earlier writes of its client, and no later one', async (t, stage) => {
+  fact("move() sees its client's earlier writes, and none of its later ones", async (t, stage) => {
     const store = stage.store as Store;
 
     const [, { moved }] = await Promise.all([
@@ -80,7 +94,7 @@ function testResults(fact: Fact): void {
 }
 
 function testGuards(fact: Fact): void {
-  fact('a failed check moves nothing', async (t, stage) => {
+  fact('move() moves nothing if a check of its atomic write fails', async (t, stage) => {
     const store = stage.store as Store;
     await store.set('a/1', 1);
     const { revision } = await store.set('owner', 'ann');
@@ -96,7 +110,7 @@ function testGuards(fact: Fact): void {
     t.deepEqual(await all(store.keys({ prefix: '' })), ['a/1', 'owner']);
   });
 
-  fact('a move under a lock is refused once the lock is lost', async (t, stage) => {
+  fact('a fenced move() fails with RAFT_LEASE_ENDED once the lock is lost', async (t, stage) => {
     const store = stage.store as Store;
     const other = await stage.open();
     await store.setMany(numbered(2, 'a/'));
@@ -112,7 +126,7 @@ function testGuards(fact: Fact): void {
     t.deepEqual(await all(store.keys({ prefix: '' })), ['a/0001', 'b/0000']);
   });
 
-  fact('a move leaves a lock under its prefix alone', async (t, stage) => {
+  fact('move() does not touch a lock whose name is under its prefix', async (t, stage) => {
     const store = stage.store as Store;
     await using lock = await store.lock('a/1');
     await store.set('a/2', 2);
@@ -125,7 +139,7 @@ function testGuards(fact: Fact): void {
 }
 
 function testRefusals(fact: Fact): void {
-  fact('a wrong move is refused, and nothing is written', async (t, stage) => {
+  fact('an invalid move() is rejected, and nothing is written', async (t, stage) => {
     const store = stage.store as Store;
     await store.set('a/1', 1);
     const begin = () => store.atomic().set('other', 1);
@@ -155,60 +169,69 @@ function testRefusals(fact: Fact): void {
     t.deepEqual(await all(store.keys({ prefix: '' })), ['a/1']);
   });
 
-  fact('reserveBytes is an integer up to 1 MiB, and no option of a set', async (t, { store }) => {
-    const calls = [
-      (reserveBytes) => store.atomic().set('a', 1).commit({ reserveBytes }),
-      (reserveBytes) => store.transaction((tx) => tx.set('a', 1), { reserveBytes }),
-      (reserveBytes) => store.lease({ reserveBytes }),
-    ];
+  fact(
+    'reserveBytes must be an integer from 0 to 1 MiB, and set() does not accept it',
+    async (t, { store }) => {
+      const calls = [
+        (reserveBytes) => store.atomic().set('a', 1).commit({ reserveBytes }),
+        (reserveBytes) => store.transaction((tx) => tx.set('a', 1), { reserveBytes }),
+        (reserveBytes) => store.lease({ reserveBytes }),
+      ];
 
-    for (const call of calls) {
-      for (const right of [0, 2 ** 20]) t.is(await codeOf(() => call(right)), 'done');
-      for (const wrong of [-1, 0.5, 2 ** 20 + 1, '1']) {
-        t.is(await codeOf(() => call(wrong)), 'RAFT_INVALID_OPTION');
+      for (const call of calls) {
+        for (const right of [0, 2 ** 20]) t.is(await codeOf(() => call(right)), 'done');
+        for (const wrong of [-1, 0.5, 2 ** 20 + 1, '1']) {
+          t.is(await codeOf(() => call(wrong)), 'RAFT_INVALID_OPTION');
+        }
       }
-    }
-    t.is(
-      await codeOf(() => store.set('a', 1, { reserveBytes: 0 } as never)),
-      'RAFT_INVALID_OPTION',
-    );
-  });
+      t.is(
+        await codeOf(() => store.set('a', 1, { reserveBytes: 0 } as never)),
+        'RAFT_INVALID_OPTION',
+      );
+    },
+  );
 
-  fact('a new key that is too long refuses the whole write', async (t, stage) => {
-    const store = stage.store as Store;
-    const keys = ['a/1', `a/${'x'.repeat(1_021)}`];
-    await store.setMany(keys.map((key) => [key, 1]));
-    const move = (to: string) =>
-      store.atomic().increment('n').move({ prefix: 'a/', limit: 2 }, to).commit();
+  fact(
+    'if a renamed key would be too long, the whole write fails with RAFT_KEY_TOO_LONG',
+    async (t, stage) => {
+      const store = stage.store as Store;
+      const keys = ['a/1', `a/${'x'.repeat(1_021)}`];
+      await store.setMany(keys.map((key) => [key, 1]));
+      const move = (to: string) =>
+        store.atomic().increment('n').move({ prefix: 'a/', limit: 2 }, to).commit();
 
-    const error = await t.throwsAsync(move('bbb/'), { code: 'RAFT_KEY_TOO_LONG' });
+      const error = await t.throwsAsync(move('bbb/'), { code: 'RAFT_KEY_TOO_LONG' });
 
-    t.like(error, { details: { outcome: 'rejected', byteLength: 1_025, keyBytesMax: 1_024 } });
-    t.deepEqual(await all(store.keys({ prefix: '' })), keys);
-    t.is((await move('bb/')).moved[1]?.key.length, 1_024);
-  });
+      t.like(error, { details: { outcome: 'rejected', byteLength: 1_025, keyBytesMax: 1_024 } });
+      t.deepEqual(await all(store.keys({ prefix: '' })), keys);
+      t.is((await move('bb/')).moved[1]?.key.length, 1_024);
+    },
+  );
 }
 
 function testSizes(longFact: Fact): void {
-  longFact('a move of large values takes fewer keys, but at least one', async (t, stage) => {
-    const store = stage.store as Store;
-    const sizes = [300_000, 100_000, 100_000, 100_000];
-    for (const [at, size] of sizes.entries()) await store.set(`a/${at}`, 'x'.repeat(size));
+  longFact(
+    'move() takes fewer keys if their values are large, but always at least one',
+    async (t, stage) => {
+      const store = stage.store as Store;
+      const sizes = [300_000, 100_000, 100_000, 100_000];
+      for (const [at, size] of sizes.entries()) await store.set(`a/${at}`, 'x'.repeat(size));
 
-    const steps = [];
-    for (let left = 3; left > 0; left -= 1) {
-      const result = await store.atomic().move({ prefix: 'a/', limit: 8 }, 'b/').commit();
-      steps.push([...result.moved.map(({ value }) => (value as string).length), result.hasMore]);
-    }
+      const steps = [];
+      for (let left = 3; left > 0; left -= 1) {
+        const result = await store.atomic().move({ prefix: 'a/', limit: 8 }, 'b/').commit();
+        steps.push([...result.moved.map(({ value }) => (value as string).length), result.hasMore]);
+      }
 
-    t.deepEqual(steps, [
-      [300_000, true],
-      [100_000, 100_000, true],
-      [100_000, false],
-    ]);
-  });
+      t.deepEqual(steps, [
+        [300_000, true],
+        [100_000, 100_000, true],
+        [100_000, false],
+      ]);
+    },
+  );
 
-  longFact('the highest limit moves all keys in their order', async (t, stage) => {
+  longFact('repeated moves with the highest limit move all keys in order', async (t, stage) => {
     const store = stage.store as Store;
     const entries = numbered(300, 'a/');
     for (const at of [0, 100, 200]) await store.setMany(entries.slice(at, at + 100));
@@ -224,7 +247,7 @@ function testSizes(longFact: Fact): void {
     t.deepEqual(values, [...entries.keys()]);
   });
 
-  longFact('clients that race move each key once, in the order of the keys', async (t, stage) => {
+  longFact('concurrent clients move each key exactly once, in key order', async (t, stage) => {
     const clients = (await Promise.all([1, 2, 3, 4].map(stage.open))) as Store[];
     await stage.store.setMany(numbered(100, 'a/'));
     const taken: { revision: number; value: unknown }[] = [];

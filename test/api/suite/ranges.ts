@@ -1,4 +1,7 @@
-/** Ranges: every shape and border, in the order of bytes, at one revision. */
+/**
+ * Tests key ranges with every kind of prefix and bound. Ranges are sorted by bytes, and are read at
+ * one revision. Part of the store suite.
+ */
 import type { KeyRange, RangeOptions } from '../../../src/api/store.js';
 import { all, codeOf, type Fact } from './stage.js';
 
@@ -32,7 +35,7 @@ const upper: readonly Part[] = borders.flatMap((end) => [
   { range: { lt: end }, has: (key) => order(key, end) < 0 },
   { range: { lte: end }, has: (key) => order(key, end) <= 0 },
 ]);
-/** A seventh of all pairs. Each border meets many others. */
+/** A seventh of all pairs of bounds, which still combines each bound with many others. */
 const between: readonly Part[] = lower.flatMap((from, i) =>
   upper
     .filter((_, j) => (i + j) % 7 === 0 && j >= i - (i % 2))
@@ -41,7 +44,7 @@ const between: readonly Part[] = lower.flatMap((from, i) =>
       has: (key: Uint8Array) => from.has(key) && to.has(key),
     })),
 );
-/** Some of all prefixes with bounds: inside of the prefix, around it, and beside it. */
+/** A sample of prefixes combined with bounds that lie inside, around or outside of the prefix. */
 const narrowed: readonly Part[] = prefixes.flatMap((prefix, i) =>
   [...lower, ...upper, ...between]
     .filter((_, j) => (7 * i + j) % 47 === 0)
@@ -80,7 +83,7 @@ const wrongRanges: readonly unknown[] = [
 
 export function testRanges(fact: Fact, longFact: Fact): void {
   longFact(
-    'a range has the keys between its ends, ordered by their bytes',
+    'a range returns exactly the keys within its bounds, in byte order',
     async (t, { store }) => {
       await store.setMany(keys.map((key, at) => [key, at] as const));
 
@@ -97,45 +100,54 @@ export function testRanges(fact: Fact, longFact: Fact): void {
     },
   );
 
-  fact('a range to read may have its limit, direction and revision', async (t, { store }) => {
-    const { revision } = await store.atomic().set('a1', 1).set('a2', 2).set('a3', 3).commit();
-    await store.set('a4', 4);
-    const range = { prefix: 'a', limit: 2, reverse: true, revision };
+  fact(
+    'reads accept limit, reverse and revision in the range object, but delete() does not',
+    async (t, { store }) => {
+      const { revision } = await store.atomic().set('a1', 1).set('a2', 2).set('a3', 3).commit();
+      await store.set('a4', 4);
+      const range = { prefix: 'a', limit: 2, reverse: true, revision };
 
-    t.deepEqual(await all(store.keys(range)), ['a3', 'a2']);
-    t.deepEqual(await all(store.entries(range, { limit: 1 })), [await store.entry('a3')]);
-    t.is(await store.count(range), 2);
-    t.is(await store.count({ revision }), 3);
-    t.is(await codeOf(() => store.count({ limit: 0 })), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => store.delete(range)), 'RAFT_INVALID_OPTION');
-    t.is(await store.count(range, { limit: undefined } as never), 2);
-  });
+      t.deepEqual(await all(store.keys(range)), ['a3', 'a2']);
+      t.deepEqual(await all(store.entries(range, { limit: 1 })), [await store.entry('a3')]);
+      t.is(await store.count(range), 2);
+      t.is(await store.count({ revision }), 3);
+      t.is(await codeOf(() => store.count({ limit: 0 })), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => store.delete(range)), 'RAFT_INVALID_OPTION');
+      t.is(await store.count(range, { limit: undefined } as never), 2);
+    },
+  );
 
-  fact('a prefix with a bound gives the pages of a list', async (t, { store }) => {
-    const { revision } = await store.setMany(
-      ['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]),
-    );
-    const page = (lt?: string) => all(store.keys({ prefix: 'b/', lt, reverse: true, limit: 2 }));
+  fact(
+    'a prefix can be combined with a bound, for example to page through keys',
+    async (t, { store }) => {
+      const { revision } = await store.setMany(
+        ['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]),
+      );
+      const page = (lt?: string) => all(store.keys({ prefix: 'b/', lt, reverse: true, limit: 2 }));
 
-    t.deepEqual(await page(undefined), ['b/3', 'b/2']);
-    t.deepEqual(await page('b/2'), ['b/1']);
-    t.deepEqual(await page('a'), []);
-    t.is(await store.count({ prefix: 'b/', gt: 'a', lte: 'z' }), 3);
-    const open = { prefix: 'b/', lt: undefined };
-    t.is(await codeOf(() => store.delete(open)), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => store.watch(open).next()), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => store.watch({ prefix: 'b/', gt: 'c' }).next()), 'RAFT_INVALID_OPTION');
-    t.like(await store.delete({ prefix: 'b/', gt: 'c' }), { deleted: 0 });
-    t.like(await store.delete({ prefix: 'b/', lt: 'b/3' }), { deleted: 2 });
-    await using watch = store.watch({ prefix: 'b/', gt: 'b/1' }, { since: revision });
-    const { changes } = (await watch.next()).value;
-    t.deepEqual(
-      changes.map(({ key }) => key),
-      ['b/2'],
-    );
-  });
+      t.deepEqual(await page(undefined), ['b/3', 'b/2']);
+      t.deepEqual(await page('b/2'), ['b/1']);
+      t.deepEqual(await page('a'), []);
+      t.is(await store.count({ prefix: 'b/', gt: 'a', lte: 'z' }), 3);
+      const open = { prefix: 'b/', lt: undefined };
+      t.is(await codeOf(() => store.delete(open)), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => store.watch(open).next()), 'RAFT_INVALID_OPTION');
+      t.is(
+        await codeOf(() => store.watch({ prefix: 'b/', gt: 'c' }).next()),
+        'RAFT_INVALID_OPTION',
+      );
+      t.like(await store.delete({ prefix: 'b/', gt: 'c' }), { deleted: 0 });
+      t.like(await store.delete({ prefix: 'b/', lt: 'b/3' }), { deleted: 2 });
+      await using watch = store.watch({ prefix: 'b/', gt: 'b/1' }, { since: revision });
+      const { changes } = (await watch.next()).value;
+      t.deepEqual(
+        changes.map(({ key }) => key),
+        ['b/2'],
+      );
+    },
+  );
 
-  fact('a delete of a range deletes its keys, and no others', async (t, { store }) => {
+  fact('a range delete removes exactly the keys in the range', async (t, { store }) => {
     for (const { range, has } of parts.filter((_, at) => at % 5 === 0)) {
       await store.setMany(keys.map((key, at) => [key, at] as const));
 
@@ -148,7 +160,7 @@ export function testRanges(fact: Fact, longFact: Fact): void {
     }
   });
 
-  fact('a wrong range is refused, and never taken for all keys', async (t, { store }) => {
+  fact('an invalid range is rejected, and never treated as all keys', async (t, { store }) => {
     await store.set('a', 1);
 
     for (const wrong of wrongRanges) {
@@ -172,34 +184,37 @@ export function testRanges(fact: Fact, longFact: Fact): void {
 
   for (const reverse of [false, true]) {
     const how = reverse ? 'backwards' : 'forwards';
-    fact(`a long range read ${how} is one revision while others write @slow`, async (t, stage) => {
-      const { store } = stage;
-      const names = Array.from({ length: 2_500 }, (_, at) => `k${at + 1_000}`);
-      for (let at = 0; at < names.length; at += 100) {
-        await store.setMany(names.slice(at, at + 100).map((name) => [name, 'old'] as const));
-      }
-      const other = await stage.open();
-      const seen: string[] = [];
-
-      for await (const { key, value } of store.entries({ prefix: 'k' }, { reverse })) {
-        if (seen.length === 0) {
-          // Before the next page is read: in the middle, and at both ends.
-          await other.delete({ gte: 'k1900', lt: 'k2600' });
-          await other.setMany([
-            ['k1000', 'new'],
-            ['k1000x', 'new'],
-            ['k3499', 'new'],
-          ]);
+    fact(
+      `a long range that is read ${how} shows one revision while another client writes @slow`,
+      async (t, stage) => {
+        const { store } = stage;
+        const names = Array.from({ length: 2_500 }, (_, at) => `k${at + 1_000}`);
+        for (let at = 0; at < names.length; at += 100) {
+          await store.setMany(names.slice(at, at + 100).map((name) => [name, 'old'] as const));
         }
-        t.is(value, 'old');
-        seen.push(key);
-      }
+        const other = await stage.open();
+        const seen: string[] = [];
 
-      t.deepEqual(seen, reverse ? names.toReversed() : names);
-    });
+        for await (const { key, value } of store.entries({ prefix: 'k' }, { reverse })) {
+          if (seen.length === 0) {
+            // Before the next page is read: in the middle, and at both ends.
+            await other.delete({ gte: 'k1900', lt: 'k2600' });
+            await other.setMany([
+              ['k1000', 'new'],
+              ['k1000x', 'new'],
+              ['k3499', 'new'],
+            ]);
+          }
+          t.is(value, 'old');
+          seen.push(key);
+        }
+
+        t.deepEqual(seen, reverse ? names.toReversed() : names);
+      },
+    );
   }
 
-  fact('a loop over a range may end early', async (t, { store }) => {
+  fact('a range iterator can be stopped early with break or return()', async (t, { store }) => {
     await store.setMany([
       ['a', 1],
       ['b', 2],

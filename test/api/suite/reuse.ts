@@ -1,4 +1,7 @@
-/** A program may reuse its arguments as soon as a call returns, and may modify any result. */
+/**
+ * Tests that an application can reuse its arguments as soon as a call returns, and can modify any
+ * result. Part of the store suite.
+ */
 import { all, type Fact } from './stage.js';
 
 /** Each calls `reuse` right after the call that takes the key and the value. */
@@ -81,12 +84,15 @@ function testReusedArguments(fact: Fact): void {
     });
   });
 
-  fact('withLock keeps the signal that it was called with', async (t, { store }) => {
-    const options = { signal: AbortSignal.timeout(60_000) };
+  fact(
+    'withLock() keeps its original signal if the options object is changed later',
+    async (t, { store }) => {
+      const options = { signal: AbortSignal.timeout(60_000) };
 
-    const isAborted = store.withLock('l', (_, signal) => signal.aborted, options);
-    options.signal = AbortSignal.abort();
+      const isAborted = store.withLock('l', (_, signal) => signal.aborted, options);
+      options.signal = AbortSignal.abort();
 
-    t.false(await isAborted);
-  });
+      t.false(await isAborted);
+    },
+  );
 }

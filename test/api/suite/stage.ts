@@ -1,18 +1,21 @@
-/** What every test of the suite gets, and what they have in common. */
+/**
+ * Provides the types and small functions that the tests of the store suite share. A "fact" is one
+ * test of the suite.
+ */
 import type { ExecutionContext } from 'ava';
 import type { Key, RevisionChanges, Store, Value } from '../../../src/api/store.js';
 import { isRaftError } from '../../../src/base/errors.js';
 import type { Clock } from '../../../src/base/time/clock.js';
 
-/** What one implementation cannot do. Tests that need it are skipped by name. */
+/** An optional feature. Tests that need it are omitted for stores that lack it. */
 export type Feature =
-  /** `peek` answers. Without it, it always throws `RAFT_TRY_GET`. */
+  /** `peek` can return values. Without this, it always throws `RAFT_TRY_GET`. */
   | 'peek'
   /** Values are whatever `structuredClone` accepts. Without it, they are JSON. */
   | 'anyValue'
   /** Only visible changes take a revision. Without it, the store also writes hidden keys. */
   | 'visibleRevisions'
-  /** A write can have a name (`once`). Without it, the option is refused. */
+  /** Writes accept `once: { session, serial }`. Without this, that form is rejected. */
   | 'namedWrites'
   /** The global `Promise` is native, so async stack traces pass through `then` and `Promise.all`. */
   | 'nativePromise';
@@ -23,11 +26,11 @@ export interface Supports extends Readonly<Record<Feature, boolean>> {
   readonly operationsMax: number;
   /** The shortest time that a key or a lease can live. */
   readonly ttlMsMin: number;
-  /** The time that the store lives in. */
+  /** The store's clock, which may be virtual. */
   readonly clock: Clock;
 }
 
-/** One test: the store is empty when it begins. */
+/** What each test receives. The store is empty when the test starts. */
 export interface Stage {
   readonly store: Store;
   readonly supports: Supports;
@@ -35,7 +38,7 @@ export interface Stage {
   readonly open: () => Promise<Store>;
 }
 
-/** Registers a test. It is skipped, and says why, if the implementation lacks what it `needs`. */
+/** Registers a test, unless the store lacks the feature that it `needs`. */
 export type Fact = (
   title: string,
   check: (t: ExecutionContext, stage: Stage) => Promise<void>,
@@ -57,7 +60,7 @@ export function gate(): { readonly opened: Promise<void>; readonly open: () => v
   return { opened, open };
 }
 
-/** The next revisions of a watch, up to and with the one that changes `key`. */
+/** Reads a watch up to and including the revision that changes `key`. */
 export async function until(
   watch: AsyncIterator<RevisionChanges>,
   key: string,
@@ -71,14 +74,14 @@ export async function until(
   }
 }
 
-/** `set a=1`, `delete a`: a change in short. */
+/** Summarizes a revision's changes, such as `a=1 -b` for a set and a delete. */
 export function inShort({ changes }: RevisionChanges): string {
   return changes
     .map(({ type, key, value }) => (type === 'set' ? `${key}=${value}` : `-${key}`))
     .join(' ');
 }
 
-/** The code that a call rejects with, or throws; `done` if it does neither. */
+/** Returns the error code with which a call throws or rejects, or `done` if it succeeds. */
 export async function codeOf(call: () => unknown): Promise<string> {
   try {
     await call();
@@ -88,7 +91,7 @@ export async function codeOf(call: () => unknown): Promise<string> {
   }
 }
 
-/** Sets one key after the other, so that each has a revision of its own. */
+/** Sets keys one at a time, so that each gets its own revision. */
 export async function setAll(
   store: Store,
   entries: Iterable<readonly [Key, Value]>,

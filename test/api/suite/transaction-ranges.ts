@@ -1,4 +1,7 @@
-/** Ranges in transactions: what a run sees of them, and which changes make it run again. */
+/**
+ * Tests range reads in transactions: what they see, and which concurrent changes cause a retry. A
+ * "run" is one attempt of a transaction's callback. Part of the store suite.
+ */
 
 import type { Store, Transaction } from '../../../src/api/store.js';
 import { elsewhere } from '../../support/elsewhere.js';
@@ -17,7 +20,7 @@ async function fill(store: Store): Promise<void> {
   await store.setMany(['j', ...ofKeys('bdf'), 'l'].map((key) => [key, 1]));
 }
 
-/** How often the code runs if another client writes between its reads and its commit. */
+/** Returns how often a callback runs if another client writes between its reads and its commit. */
 async function runsOf(
   [store, other]: readonly Store[],
   code: Code,
@@ -34,7 +37,7 @@ async function runsOf(
   return runs;
 }
 
-/** Both read before either commits. */
+/** Runs two transactions so that both read before either commits. */
 async function together({ store, open }: Stage, codes: readonly Code[]): Promise<void> {
   const clients = [store, await open()];
   const both = gate();
@@ -58,60 +61,66 @@ export function testTransactionRanges(fact: Fact, longFact: Fact): void {
 }
 
 function testWhatItSees(fact: Fact, longFact: Fact): void {
-  fact('a range in a transaction has its writes, with each limit and order', async (t, stage) => {
-    const { store } = stage;
-    await fill(store);
+  fact(
+    "a range read in a transaction includes the transaction's own writes, for every limit and direction",
+    async (t, stage) => {
+      const { store } = stage;
+      await fill(store);
 
-    await store.transaction(async (tx: Transaction) => {
-      t.deepEqual(await all(tx.entries({ prefix })), await all(store.entries({ prefix })));
-      t.is(await tx.count(), 5);
-      for (const key of ['i', ...ofKeys('ge'), 'm']) tx.set(key, 7);
-      for (const key of ofKeys('bc')) tx.delete(key);
-      for (const key of ofKeys('ad')) tx.increment(key, 2);
-      const expected = ['k/a=2', 'k/d=3', 'k/e=7', 'k/f=1', 'k/g=7'];
-      for (const reverse of [false, true]) {
-        for (const limit of [1, 2, 4, 5, 6]) {
-          const part = (reverse ? expected.toReversed() : expected).slice(0, limit);
-          const entries = await all(tx.entries({ prefix, limit, reverse }));
-          const keys = await all(tx.keys({ prefix, limit: 1 }, { limit, reverse }));
-          t.deepEqual(
-            entries.map(({ key, value }) => `${key}=${value}`),
-            part,
-          );
-          t.deepEqual(
-            keys,
-            entries.map(({ key }) => key),
-          );
-          t.is(await tx.count({ prefix }, { limit, reverse }), part.length);
+      await store.transaction(async (tx: Transaction) => {
+        t.deepEqual(await all(tx.entries({ prefix })), await all(store.entries({ prefix })));
+        t.is(await tx.count(), 5);
+        for (const key of ['i', ...ofKeys('ge'), 'm']) tx.set(key, 7);
+        for (const key of ofKeys('bc')) tx.delete(key);
+        for (const key of ofKeys('ad')) tx.increment(key, 2);
+        const expected = ['k/a=2', 'k/d=3', 'k/e=7', 'k/f=1', 'k/g=7'];
+        for (const reverse of [false, true]) {
+          for (const limit of [1, 2, 4, 5, 6]) {
+            const part = (reverse ? expected.toReversed() : expected).slice(0, limit);
+            const entries = await all(tx.entries({ prefix, limit, reverse }));
+            const keys = await all(tx.keys({ prefix, limit: 1 }, { limit, reverse }));
+            t.deepEqual(
+              entries.map(({ key, value }) => `${key}=${value}`),
+              part,
+            );
+            t.deepEqual(
+              keys,
+              entries.map(({ key }) => key),
+            );
+            t.is(await tx.count({ prefix }, { limit, reverse }), part.length);
+          }
         }
-      }
-      t.is(await tx.count({ prefix }), 5);
-      t.is(namesOf(await all(tx.keys({ gt: 'k/a', lt: 'k/g' }))), 'def');
-      t.is(await tx.count({ gt: 'k/e', lt: 'k/e' }), 0);
-      const [a, d] = await all(tx.entries({ prefix }));
-      const { createRevision } = await store.entry('k/d');
-      t.like(a, { revision: 0, version: 1, createRevision: 0 });
-      t.like(d, { revision: 0, version: 2, createRevision });
-    });
-  });
+        t.is(await tx.count({ prefix }), 5);
+        t.is(namesOf(await all(tx.keys({ gt: 'k/a', lt: 'k/g' }))), 'def');
+        t.is(await tx.count({ gt: 'k/e', lt: 'k/e' }), 0);
+        const [a, d] = await all(tx.entries({ prefix }));
+        const { createRevision } = await store.entry('k/d');
+        t.like(a, { revision: 0, version: 1, createRevision: 0 });
+        t.like(d, { revision: 0, version: 2, createRevision });
+      });
+    },
+  );
 
-  fact('a loop in a transaction sees the writes that were made before it', async (t, { store }) => {
-    await fill(store);
+  fact(
+    'a range iterator in a transaction sees only the writes made before it started',
+    async (t, { store }) => {
+      await fill(store);
 
-    const seen = await store.transaction(async (tx: Transaction) => {
-      const during: string[] = [];
-      for await (const key of tx.keys({ prefix })) {
-        during.push(key);
-        tx.set(`${key}x`, 1);
-        tx.delete('k/f');
-      }
-      return [during, await all(tx.keys({ prefix }))].map(namesOf);
-    });
+      const seen = await store.transaction(async (tx: Transaction) => {
+        const during: string[] = [];
+        for await (const key of tx.keys({ prefix })) {
+          during.push(key);
+          tx.set(`${key}x`, 1);
+          tx.delete('k/f');
+        }
+        return [during, await all(tx.keys({ prefix }))].map(namesOf);
+      });
 
-    t.deepEqual(seen, ['bdf', 'bbxddxfx']);
-  });
+      t.deepEqual(seen, ['bdf', 'bbxddxfx']);
+    },
+  );
 
-  fact('keys and ranges of one run are of one revision', async (t, { store, open }) => {
+  fact('all key and range reads of one run see the same revision', async (t, { store, open }) => {
     const other = await open();
     await fill(store);
     let runs = 0;
@@ -129,7 +138,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
     t.deepEqual([runs, ...seen], [1, 1, 'bdf', 3, 1]);
   });
 
-  longFact('a range in a transaction may have many pages', async (t, { store }) => {
+  longFact('a range read in a transaction can span many pages', async (t, { store }) => {
     const keys = Array.from({ length: 2_100 }, (_, at) => `k/${1_000 + at}`);
     for (let at = 0; at < keys.length; at += 100) {
       await store.setMany(keys.slice(at, at + 100).map((key) => [key, 1]));
@@ -173,138 +182,163 @@ const conflicts: readonly (readonly [what: string, Code, conflicting: readonly s
   ['a limit', (tx) => all(tx.keys({ prefix, limit: 2 })), upToD],
   ['a count with a limit', (tx) => tx.count({ prefix, limit: 2 }), upToD],
   [
-    'a loop that is left',
+    'a loop that exits early',
     async (tx) => {
       for await (const { key } of tx.entries({ prefix })) if (key === 'k/d') break;
     },
     upToD,
   ],
-  ['one step', (tx) => tx.keys({ prefix }).next(), ['new a', 'set b', 'delete b']],
+  ['a single next()', (tx) => tx.keys({ prefix }).next(), ['new a', 'set b', 'delete b']],
   [
     'a limit in reverse (apple/foundationdb #7317)',
     (tx) => all(tx.keys({ prefix, limit: 1, reverse: true })),
     ['new g', 'set f', 'delete f'],
   ],
   [
-    'a limit behind a delete of its own',
+    'a limit after tx.delete()',
     (tx) => {
       tx.delete('k/b');
       return all(tx.keys({ prefix, limit: 1 }));
     },
     upToD,
   ],
-  ['no keys', (tx) => all(tx.keys({ gt: 'k/b', lt: 'k/d' })), ['new c', 'c for d']],
+  ['an empty range', (tx) => all(tx.keys({ gt: 'k/b', lt: 'k/d' })), ['new c', 'c for d']],
 ];
 
 function testConflicts(fact: Fact, longFact: Fact): void {
   for (const [at, [what, code, expected]] of conflicts.entries()) {
     const register = at % 3 === 1 ? fact : longFact;
-    register(`only the part of a range that was read conflicts: ${what}`, async (t, stage) => {
-      const clients = [stage.store, await stage.open()];
-      const conflicting: string[] = [];
+    register(
+      `only changes to the part of a range that was read cause a retry: ${what}`,
+      async (t, stage) => {
+        const clients = [stage.store, await stage.open()];
+        const conflicting: string[] = [];
 
-      for (const [name, interference] of Object.entries(interferences)) {
-        if ((await runsOf(clients, code, interference)) > 1) conflicting.push(name);
-      }
+        for (const [name, interference] of Object.entries(interferences)) {
+          if ((await runsOf(clients, code, interference)) > 1) conflicting.push(name);
+        }
 
-      t.deepEqual(conflicting, expected);
-    });
+        t.deepEqual(conflicting, expected);
+      },
+    );
   }
 
-  fact('locks and records of once in a range are no conflict', async (t, { store, open }) => {
-    const other = await open();
-    await using _held = await other.lock('k/held');
-    const hidden: Interference = async () => {
-      await other.delete('absent', { once: 'a' });
-      await other.lock('k/new');
-    };
+  fact(
+    'new locks and idempotency records in a range that was read cause no retry',
+    async (t, { store, open }) => {
+      const other = await open();
+      await using _held = await other.lock('k/held');
+      const hidden: Interference = async () => {
+        await other.delete('absent', { once: 'a' });
+        await other.lock('k/new');
+      };
 
-    t.is(await runsOf([store, other], (tx) => tx.count(), hidden), 1);
-  });
+      t.is(await runsOf([store, other], (tx) => tx.count(), hidden), 1);
+    },
+  );
 
-  fact('after a conflict in a range, the keys are as the store has them', async (t, stage) => {
-    const seen: unknown[] = [];
-    const code: Code = async (tx) => seen.push(await tx.get('j'), await tx.count({ prefix }));
+  fact(
+    "after a conflict in a range, the next run reads the store's current keys",
+    async (t, stage) => {
+      const seen: unknown[] = [];
+      const code: Code = async (tx) => seen.push(await tx.get('j'), await tx.count({ prefix }));
 
-    await runsOf([stage.store, await stage.open()], code, interferences['delete d']);
+      await runsOf([stage.store, await stage.open()], code, interferences['delete d']);
 
-    t.deepEqual(seen, [1, 3, 1, 2]);
-  });
+      t.deepEqual(seen, [1, 3, 1, 2]);
+    },
+  );
 }
 
 function testAnomalies(fact: Fact): void {
-  fact('ranges allow no write skew (dgraph-io/badger #409)', async (t, stage) => {
-    await stage.store.setMany([0, 2, 4].map((number) => [prefix + number, number]));
-    const add = (number: number, total: string) => async (tx: Transaction) => {
-      const entries = await all(tx.entries<number>({ prefix }));
-      tx.set(prefix + number, number);
-      tx.set(total, entries.filter(({ value }) => value % 2 !== number % 2).length);
-    };
+  fact(
+    'transactions that read ranges prevent write skew (dgraph-io/badger #409)',
+    async (t, stage) => {
+      await stage.store.setMany([0, 2, 4].map((number) => [prefix + number, number]));
+      const add = (number: number, total: string) => async (tx: Transaction) => {
+        const entries = await all(tx.entries<number>({ prefix }));
+        tx.set(prefix + number, number);
+        tx.set(total, entries.filter(({ value }) => value % 2 !== number % 2).length);
+      };
 
-    await together(stage, [add(6, 'odd'), add(1, 'even')]);
+      await together(stage, [add(6, 'odd'), add(1, 'even')]);
 
-    t.regex(`${await stage.store.getMany(['even', 'odd'])}`, /^(4,0|3,1)$/);
-  });
+      t.regex(`${await stage.store.getMany(['even', 'odd'])}`, /^(4,0|3,1)$/);
+    },
+  );
 
-  fact('a range without keys is guarded too (slatedb/slatedb #1711)', async (t, stage) => {
-    await stage.store.set('a/1', 1);
-    await stage.store.delete('a/1');
-    const unless = (empty: string, key: string) => async (tx: Transaction) => {
-      if ((await all(tx.keys({ prefix: empty }))).length === 0) tx.set(key, 1);
-    };
+  fact(
+    'inserting into a range that was read as empty causes a conflict (slatedb/slatedb #1711)',
+    async (t, stage) => {
+      await stage.store.set('a/1', 1);
+      await stage.store.delete('a/1');
+      const unless = (empty: string, key: string) => async (tx: Transaction) => {
+        if ((await all(tx.keys({ prefix: empty }))).length === 0) tx.set(key, 1);
+      };
 
-    await together(stage, [unless('a/', 'b/1'), unless('b/', 'a/1')]);
+      await together(stage, [unless('a/', 'b/1'), unless('b/', 'a/1')]);
 
-    t.is(await stage.store.count(), 1);
-  });
+      t.is(await stage.store.count(), 1);
+    },
+  );
 
-  fact('a range without stored keys has the writes (bedrock-kv/bedrock #235)', async (t, stage) => {
-    const keys = await stage.store.transaction((tx: Transaction) => {
-      tx.set('b', 'local');
-      return all(tx.keys({ gte: 'a', lt: 'c', limit: 10 }));
-    });
+  fact(
+    "a range with no stored keys includes the transaction's own writes (bedrock-kv/bedrock #235)",
+    async (t, stage) => {
+      const keys = await stage.store.transaction((tx: Transaction) => {
+        tx.set('b', 'local');
+        return all(tx.keys({ gte: 'a', lt: 'c', limit: 10 }));
+      });
 
-    t.deepEqual(keys, ['b']);
-  });
+      t.deepEqual(keys, ['b']);
+    },
+  );
 
-  fact('a key that has left a range is a conflict (etcd-io/etcd #7184)', async (t, stage) => {
-    await stage.store.setMany(ofKeys('ab').map((key) => [key, 'on call']));
-    const leave = (key: string) => async (tx: Transaction) => {
-      if ((await tx.count({ prefix })) > 1) tx.delete(key);
-    };
+  fact(
+    'deleting a key from a range that was read causes a conflict (etcd-io/etcd #7184)',
+    async (t, stage) => {
+      await stage.store.setMany(ofKeys('ab').map((key) => [key, 'on call']));
+      const leave = (key: string) => async (tx: Transaction) => {
+        if ((await tx.count({ prefix })) > 1) tx.delete(key);
+      };
 
-    await together(stage, ofKeys('ab').map(leave));
+      await together(stage, ofKeys('ab').map(leave));
 
-    t.is(await stage.store.count(), 1);
-  });
+      t.is(await stage.store.count(), 1);
+    },
+  );
 
   for (const how of ['returns', 'throws']) {
-    fact(`a run that ${how} reads no range from before its call`, async (t, { store, open }) => {
-      const other = await open();
-      await store.set('j', 1);
-      const count = async (tx: Transaction): Promise<number> => {
-        await tx.get('j');
-        const seats = await tx.count({ prefix });
-        if (how === 'throws') throw seats;
-        return seats;
-      };
-      const [read, end] = [gate(), gate()];
-      // It hands what it knows of `j` to the second one, with a revision that has no seat.
-      const first = store.transaction(async (tx) => {
-        await tx.get('j');
-        read.open();
-        await end.opened;
-      });
-      await read.opened;
-      await other.set('k/a', 1);
+    fact(
+      `a read-only transaction that ${how} never sees a range as it was before the call`,
+      async (t, { store, open }) => {
+        const other = await open();
+        await store.set('j', 1);
+        const count = async (tx: Transaction): Promise<number> => {
+          await tx.get('j');
+          const seats = await tx.count({ prefix });
+          if (how === 'throws') throw seats;
+          return seats;
+        };
+        const [read, end] = [gate(), gate()];
+        // The first transaction passes its read of `j` to the second, at a revision without the new
+        // key.
+        const first = store.transaction(async (tx) => {
+          await tx.get('j');
+          read.open();
+          await end.opened;
+        });
+        await read.opened;
+        await other.set('k/a', 1);
 
-      const second = store.transaction(count).catch((seats) => seats);
-      await other.count();
-      end.open();
+        const second = store.transaction(count).catch((seats) => seats);
+        await other.count();
+        end.open();
 
-      await first;
-      t.is(await second, 1);
-    });
+        await first;
+        t.is(await second, 1);
+      },
+    );
   }
 }
 
@@ -316,28 +350,31 @@ function testCrowds(fact: Fact, longFact: Fact): void {
   for (const [what, rangeOf] of Object.entries(rangesOf)) {
     for (const callers of [20, 200]) {
       const register = callers === 20 ? fact : longFact;
-      register(`${callers} callers at once keep a seat limit over ${what}`, async (t, stage) => {
-        const { store } = stage;
-        await store.set('limit', callers / 2);
-        let runs = 0;
-        const book = (at: number) => async (tx: Transaction) => {
-          runs += 1;
-          const limit = at % 2 === 0 ? await tx.get<number>('limit') : callers / 2;
-          if ((await tx.count(rangeOf(at))) >= limit) return false;
-          tx.set(`k/5${at}`, at);
-          return true;
-        };
+      register(
+        `${callers} concurrent transactions respect a seat limit over ${what}, with few retries`,
+        async (t, stage) => {
+          const { store } = stage;
+          await store.set('limit', callers / 2);
+          let runs = 0;
+          const book = (at: number) => async (tx: Transaction) => {
+            runs += 1;
+            const limit = at % 2 === 0 ? await tx.get<number>('limit') : callers / 2;
+            if ((await tx.count(rangeOf(at))) >= limit) return false;
+            tx.set(`k/5${at}`, at);
+            return true;
+          };
 
-        const booked = await Promise.all(
-          Array.from({ length: callers }, (_, at) =>
-            store.transaction(book(at), { timeoutMs: 60_000 }),
-          ),
-        );
+          const booked = await Promise.all(
+            Array.from({ length: callers }, (_, at) =>
+              store.transaction(book(at), { timeoutMs: 60_000 }),
+            ),
+          );
 
-        t.is(booked.filter(Boolean).length, callers / 2);
-        t.is(await store.count({ prefix }), callers / 2);
-        t.true(runs <= 3 * callers, `${runs} runs`);
-      });
+          t.is(booked.filter(Boolean).length, callers / 2);
+          t.is(await store.count({ prefix }), callers / 2);
+          t.true(runs <= 3 * callers, `${runs} runs`);
+        },
+      );
     }
   }
 
@@ -346,66 +383,77 @@ function testCrowds(fact: Fact, longFact: Fact): void {
     key: async (tx: Transaction) => (await tx.get<number[]>('guests')) ?? [],
   };
   for (const [what, read] of Object.entries(guestsOf)) {
-    fact(`callers that write nothing do not dissolve the line for a ${what}`, async (t, stage) => {
-      const { store } = stage;
-      let runs = 0;
-      const book = (at: number) => async (tx: Transaction) => {
-        const guest = at >> 1;
-        runs += 1;
-        const guests = await read(tx);
-        if (guests.includes(guest)) return;
-        tx.set(prefix + at, guest);
-        if (what === 'key') tx.set('guests', [...guests, guest]);
-      };
+    fact(
+      `transactions that write nothing don't make others that wait for the same ${what} retry excessively`,
+      async (t, stage) => {
+        const { store } = stage;
+        let runs = 0;
+        const book = (at: number) => async (tx: Transaction) => {
+          const guest = at >> 1;
+          runs += 1;
+          const guests = await read(tx);
+          if (guests.includes(guest)) return;
+          tx.set(prefix + at, guest);
+          if (what === 'key') tx.set('guests', [...guests, guest]);
+        };
 
-      await Promise.all(Array.from({ length: 40 }, (_, at) => store.transaction(book(at))));
+        await Promise.all(Array.from({ length: 40 }, (_, at) => store.transaction(book(at))));
 
-      t.is(await store.count({ prefix }), 20);
-      t.true(runs <= 3 * 40, `${runs} runs`);
-    });
+        t.is(await store.count({ prefix }), 20);
+        t.true(runs <= 3 * 40, `${runs} runs`);
+      },
+    );
   }
 }
 
 function testLimits(fact: Fact, longFact: Fact): void {
-  fact('a range in a transaction refuses what does not belong there', async (t, { store }) => {
-    const wrong = [
-      [{ prefix, revision: 1 }],
-      [{ prefix }, { revision: 1 }],
-      [{ prefix, limit: 0 }],
-      [{ prefix }, { reverse: 1 }],
-      [{ start: 'a' }],
-      ['a'],
-    ];
-    await fill(store);
+  fact(
+    'range reads in a transaction reject invalid options, and any use after the transaction has ended',
+    async (t, { store }) => {
+      const wrong = [
+        [{ prefix, revision: 1 }],
+        [{ prefix }, { revision: 1 }],
+        [{ prefix, limit: 0 }],
+        [{ prefix }, { reverse: 1 }],
+        [{ start: 'a' }],
+        ['a'],
+      ];
+      await fill(store);
 
-    const [ended, begun] = await store.transaction(async (tx: Transaction) => {
-      for (const args of wrong) {
-        const calls = [tx.count(...args), all(tx.keys(...args)), all(tx.entries(...args))];
-        const codes = await Promise.all(calls.map((call) => codeOf(() => call)));
-        t.deepEqual(codes, Array(3).fill('RAFT_INVALID_OPTION'), JSON.stringify(args));
-      }
-      const keys = tx.keys({ prefix });
-      await keys.next();
-      return [tx, keys];
-    });
+      const [ended, begun] = await store.transaction(async (tx: Transaction) => {
+        for (const args of wrong) {
+          const calls = [tx.count(...args), all(tx.keys(...args)), all(tx.entries(...args))];
+          const codes = await Promise.all(calls.map((call) => codeOf(() => call)));
+          t.deepEqual(codes, Array(3).fill('RAFT_INVALID_OPTION'), JSON.stringify(args));
+        }
+        const keys = tx.keys({ prefix });
+        await keys.next();
+        return [tx, keys];
+      });
 
-    t.is(await codeOf(() => ended.count()), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => ended.entries().next()), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => begun.next()), 'RAFT_INVALID_OPTION');
-  });
+      t.is(await codeOf(() => ended.count()), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => ended.entries().next()), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => begun.next()), 'RAFT_INVALID_OPTION');
+    },
+  );
 
-  longFact('each range of a transaction that writes is one of its checks', async (t, stage) => {
-    const { store, supports } = stage;
-    const read = (ranges: number) => async (tx: Transaction) => {
-      await Promise.all(Array.from({ length: ranges }, (_, at) => tx.count({ prefix: `${at}/` })));
-      await tx.count({ prefix: '0/' });
-      tx.set('done', ranges);
-    };
-    const run = (ranges: number): Promise<string> =>
-      codeOf(() => store.transaction(read(ranges), { timeoutMs: 60_000 }));
+  longFact(
+    'each distinct range that a writing transaction reads counts toward operationsMax',
+    async (t, stage) => {
+      const { store, supports } = stage;
+      const read = (ranges: number) => async (tx: Transaction) => {
+        await Promise.all(
+          Array.from({ length: ranges }, (_, at) => tx.count({ prefix: `${at}/` })),
+        );
+        await tx.count({ prefix: '0/' });
+        tx.set('done', ranges);
+      };
+      const run = (ranges: number): Promise<string> =>
+        codeOf(() => store.transaction(read(ranges), { timeoutMs: 60_000 }));
 
-    t.is(await run(supports.operationsMax), 'done');
-    t.is(await run(supports.operationsMax + 1), 'RAFT_INVALID_OPTION');
-    t.is(await store.get('done'), supports.operationsMax);
-  });
+      t.is(await run(supports.operationsMax), 'done');
+      t.is(await run(supports.operationsMax + 1), 'RAFT_INVALID_OPTION');
+      t.is(await store.get('done'), supports.operationsMax);
+    },
+  );
 }

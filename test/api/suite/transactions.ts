@@ -1,4 +1,7 @@
-/** Transactions: ordinary code that reads and writes as if it were alone. */
+/**
+ * Tests transactions, whose callbacks read and write as if no other client existed. Part of the
+ * store suite.
+ */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Store, Transaction } from '../../../src/api/store.js';
@@ -19,7 +22,7 @@ async function sumOf(store: Store): Promise<number> {
 
 export function testTransactions(fact: Fact, longFact: Fact): void {
   fact(
-    'a transaction resolves to what its code returns, and commits once',
+    "a transaction sees its own writes, commits them in one revision, and resolves to its callback's result",
     async (t, { store }) => {
       const { revision } = await store.setMany([
         ['a', 1],
@@ -46,30 +49,33 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
 
   for (const isOneWay of [true, false]) {
     const how = isOneWay ? 'one way' : 'both ways';
-    longFact(`200 transfers at once, ${how}, wait for each other`, async (t, { store }) => {
-      await store.setMany([
-        ['a', 500],
-        ['b', 500],
-      ]);
-      let runs = 0;
+    longFact(
+      `200 concurrent transfers, ${how}, wait for each other instead of retrying repeatedly`,
+      async (t, { store }) => {
+        await store.setMany([
+          ['a', 500],
+          ['b', 500],
+        ]);
+        let runs = 0;
 
-      await Promise.all(
-        Array.from({ length: 200 }, (_, at) =>
-          store.transaction(async (tx) => {
-            runs += 1;
-            await (isOneWay || at % 2 === 0 ? transfer(tx, 'a', 'b') : transfer(tx, 'b', 'a'));
-          }),
-        ),
-      );
+        await Promise.all(
+          Array.from({ length: 200 }, (_, at) =>
+            store.transaction(async (tx) => {
+              runs += 1;
+              await (isOneWay || at % 2 === 0 ? transfer(tx, 'a', 'b') : transfer(tx, 'b', 'a'));
+            }),
+          ),
+        );
 
-      t.deepEqual(await store.getMany(['a', 'b']), isOneWay ? [300, 700] : [500, 500]);
-      // Code that races runs some 20,000 times.
-      t.true(runs < 400, `${runs} runs`);
-    });
+        t.deepEqual(await store.getMany(['a', 'b']), isOneWay ? [300, 700] : [500, 500]);
+        // Without queuing, the callbacks would run about 20,000 times.
+        t.true(runs < 400, `${runs} runs`);
+      },
+    );
   }
 
   longFact(
-    'transactions of several clients neither lose nor make money',
+    'concurrent transfers from several clients always preserve the total balance',
     async (t, { store, open }) => {
       const names = Array.from({ length: 8 }, (_, at) => `account ${at}`);
       await store.setMany(names.map((name) => [name, 100] as const));
@@ -102,36 +108,33 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
     },
   );
 
-  fact(
-    'if something that was read has changed, the code runs again',
-    async (t, { store, open }) => {
-      const other = await open();
-      await store.setMany([
-        ['a', 1],
-        ['b', 1],
-      ]);
-      const seen: unknown[] = [];
+  fact('the callback runs again if a key that it read has changed', async (t, { store, open }) => {
+    const other = await open();
+    await store.setMany([
+      ['a', 1],
+      ['b', 1],
+    ]);
+    const seen: unknown[] = [];
 
-      await store.transaction(async (tx) => {
-        seen.push(await tx.getMany(['a', 'b', 'x']));
-        if (seen.length === 1) await elsewhere(() => other.set('a', 2));
-        if (seen.length === 2) await elsewhere(() => other.set('x', 2));
-        if (seen.length === 3) await elsewhere(() => other.delete('b'));
-        tx.set('c', seen.length);
-      });
+    await store.transaction(async (tx) => {
+      seen.push(await tx.getMany(['a', 'b', 'x']));
+      if (seen.length === 1) await elsewhere(() => other.set('a', 2));
+      if (seen.length === 2) await elsewhere(() => other.set('x', 2));
+      if (seen.length === 3) await elsewhere(() => other.delete('b'));
+      tx.set('c', seen.length);
+    });
 
-      t.deepEqual(seen, [
-        [1, 1, undefined],
-        [2, 1, undefined],
-        [2, 1, 2],
-        [2, undefined, 2],
-      ]);
-      t.is(await store.get('c'), 4);
-    },
-  );
+    t.deepEqual(seen, [
+      [1, 1, undefined],
+      [2, 1, undefined],
+      [2, 1, 2],
+      [2, undefined, 2],
+    ]);
+    t.is(await store.get('c'), 4);
+  });
 
   fact(
-    'all reads of one run see one revision, whatever others write',
+    'all reads in one attempt see the same revision, despite concurrent writes',
     async (t, { store, open }) => {
       const other = await open();
       await store.setMany([
@@ -158,7 +161,7 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
     },
   );
 
-  fact('each caller gets a copy of a value of its own', async (t, { store }) => {
+  fact('each tx.get() returns a separate copy of the value', async (t, { store }) => {
     await store.set('a', { n: 1 });
 
     await store.transaction(async (tx) => {
@@ -176,7 +179,7 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
   });
 
   fact(
-    'if the code throws, nothing is written, and the error comes through',
+    'if the callback throws, nothing is written, and the transaction rejects with that error',
     async (t, { store }) => {
       const reason = new Error('not enough money');
 
@@ -194,7 +197,7 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
     },
   );
 
-  fact('a transaction within another one is refused, also after a pause', async (t, { store }) => {
+  fact('a nested transaction is rejected, even after an await', async (t, { store }) => {
     const inner = (): Promise<unknown> => store.transaction((tx) => tx.set('a', 1));
     const codes: readonly ((tx: Transaction) => unknown)[] = [
       inner,
@@ -216,7 +219,7 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
   });
 
   fact(
-    'code that never ends is ended by the time limit, and holds up nobody',
+    'a callback that never finishes fails with RAFT_TIMEOUT, and does not block other transactions',
     async (t, { store }) => {
       let started: (tx: Transaction) => void = () => undefined;
       const start = new Promise<Transaction>((resolve) => {
@@ -246,36 +249,42 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
     },
   );
 
-  fact('tx is of no use after its transaction', async (t, { store }) => {
-    const tx = await store.transaction((own) => own);
+  fact(
+    'tx methods fail with RAFT_INVALID_OPTION after the transaction has ended',
+    async (t, { store }) => {
+      const tx = await store.transaction((own) => own);
 
-    t.throws(() => tx.set('a', 1), { code: 'RAFT_INVALID_OPTION' });
-    t.throws(() => tx.delete('a'), { code: 'RAFT_INVALID_OPTION' });
-    t.is(await codeOf(() => tx.get('a')), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => tx.getMany(['a'])), 'RAFT_INVALID_OPTION');
-  });
-
-  fact('a transaction can be aborted', async (t, { store }) => {
-    const reason = new Error('enough');
-    const controller = new AbortController();
-
-    const aborted = store.transaction(
-      async (tx) => {
-        tx.set('a', 1);
-        controller.abort(reason);
-        await new Promise(() => undefined);
-      },
-      { signal: controller.signal },
-    );
-
-    t.is(await t.throwsAsync(aborted), reason);
-    const late = store.transaction((tx) => tx.set('a', 1), { signal: controller.signal });
-    t.is(await t.throwsAsync(late), reason);
-    t.is(await store.count(), 0);
-  });
+      t.throws(() => tx.set('a', 1), { code: 'RAFT_INVALID_OPTION' });
+      t.throws(() => tx.delete('a'), { code: 'RAFT_INVALID_OPTION' });
+      t.is(await codeOf(() => tx.get('a')), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => tx.getMany(['a'])), 'RAFT_INVALID_OPTION');
+    },
+  );
 
   fact(
-    'a transaction that is late while it waits for its turn writes nothing',
+    "an aborted transaction rejects with the signal's reason and writes nothing",
+    async (t, { store }) => {
+      const reason = new Error('enough');
+      const controller = new AbortController();
+
+      const aborted = store.transaction(
+        async (tx) => {
+          tx.set('a', 1);
+          controller.abort(reason);
+          await new Promise(() => undefined);
+        },
+        { signal: controller.signal },
+      );
+
+      t.is(await t.throwsAsync(aborted), reason);
+      const late = store.transaction((tx) => tx.set('a', 1), { signal: controller.signal });
+      t.is(await t.throwsAsync(late), reason);
+      t.is(await store.count(), 0);
+    },
+  );
+
+  fact(
+    "a transaction that times out while waiting for another transaction's key writes nothing",
     async (t, stage) => {
       const { store } = stage;
       let go = (): void => undefined;
@@ -306,7 +315,7 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
   );
 
   fact(
-    'a transaction reads and writes as many keys as one atomic write @slow',
+    'a transaction that writes can use up to operationsMax keys, and a read-only one can use more @slow',
     async (t, stage) => {
       const { store, supports } = stage;
       const names = Array.from({ length: supports.operationsMax + 1 }, (_, at) => `k${at}`);

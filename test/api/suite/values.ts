@@ -1,4 +1,6 @@
-/** A value comes back as it was given, or the write is rejected. */
+/**
+ * Tests that a value is either read back as it was written, or rejected. Part of the store suite.
+ */
 import { type Fact, until } from './stage.js';
 
 class User {
@@ -31,7 +33,7 @@ const writes = {
   transaction: (store, value) => store.transaction((tx) => tx.set('a', value)),
 };
 
-/** Each wraps a byte array, so that the value has another tag. */
+/** Each wraps a byte array differently, so that the codec uses a different encoding. */
 const shapes = [
   (bytes) => bytes,
   (bytes) => ({ files: [bytes] }),
@@ -41,7 +43,7 @@ const shapes = [
 
 export function testValues(fact: Fact): void {
   fact(
-    'each write rejects an instance with private fields, and names its path',
+    'every write rejects an instance with private fields, and the error names its path',
     async (t, { store }) => {
       for (const [name, write] of Object.entries(writes)) {
         const writing = async () => await write(store, { prices: [new Money(499)] });
@@ -54,7 +56,7 @@ export function testValues(fact: Fact): void {
   );
 
   fact(
-    'each write rejects an instance with a toJSON',
+    'every write rejects an instance that has a toJSON() method',
     async (t, { store }) => {
       for (const [name, write] of Object.entries(writes)) {
         const writing = async () => await write(store, { user: new User() });
@@ -71,7 +73,7 @@ export function testValues(fact: Fact): void {
   );
 
   fact(
-    'a Buffer comes back as a Buffer from every read, and a Uint8Array stays one',
+    'every read returns a Buffer as a Buffer, and a Uint8Array as a Uint8Array',
     async (t, { store }) => {
       const changes = store.watch('a')[Symbol.asyncIterator]();
       for (const shape of shapes) {
@@ -91,7 +93,7 @@ export function testValues(fact: Fact): void {
   );
 
   fact(
-    'cas matches equal bytes of either class, also when it sends a hash',
+    'cas() treats a Buffer and a Uint8Array with the same bytes as equal, even for large values',
     async (t, { store }) => {
       // Two values of the larger size do not fit into one batch.
       for (const length of [2, 2 ** 19 - 32]) {
@@ -117,7 +119,7 @@ export function testValues(fact: Fact): void {
   );
 
   fact(
-    'an error comes back with its name and its fields',
+    'an Error is read back with its name, message and fields',
     async (t, { store }) => {
       const error = Object.assign(new Error('gone'), {
         name: 'HttpError',
@@ -135,7 +137,7 @@ export function testValues(fact: Fact): void {
   );
 
   fact(
-    'a repeat with the other class of bytes counts as the same write',
+    'an idempotent retry with a Uint8Array instead of a Buffer counts as the same write',
     async (t, { store }) => {
       for (const [at, shape] of shapes.entries()) {
         const [buffer, plain] = [Buffer.from('hi'), Uint8Array.of(104, 105)].map(shape);
@@ -152,7 +154,7 @@ export function testValues(fact: Fact): void {
   );
 
   fact(
-    'a kept result or a fingerprint with hidden state is rejected before the commit',
+    "with once, a result or fingerprint that can't be stored faithfully is rejected before the commit",
     async (t, { store }) => {
       const run = async (result, fingerprint) =>
         await store.transaction(

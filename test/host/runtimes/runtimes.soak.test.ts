@@ -1,4 +1,7 @@
-/** The store's suite and the generated programs, in hosts that change how promises work. */
+/**
+ * Tests the store suite and the generated programs in environments that change how promises work:
+ * zone.js, bluebird, Jest and OpenTelemetry.
+ */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
@@ -23,7 +26,7 @@ const hosts = {
   'zone.js': `
     require('zone.js/node');
     Zone.assertZonePatched();
-    // zone.js calls a rejection unhandled even if a native await catches it. The other hosts check that.
+    // zone.js reports a rejection as unhandled even if a native await catches it, so ignore those.
     Zone[Zone.__symbol__('ignoreConsoleErrorUncaughtError')] = true;
     Zone[Zone.__symbol__('unhandledPromiseRejectionHandler')] = undefined;
     globalThis.inHost = (check) => Zone.current.fork({ name: 'request' }).run(check);`,
@@ -59,7 +62,7 @@ const jest = {
 const fixture = (name: string) => fileURLToPath(new URL(`fixtures/${name}.js`, import.meta.url));
 
 for (const [host, setup] of Object.entries(hosts)) {
-  test.serial(`the store, the queue and the cache keep their promises under ${host}`, async (t) => {
+  test.serial(`the store suite and the generated programs pass under ${host}`, async (t) => {
     const limitMs = hangMs * (1 + seeds.length);
     t.timeout(limitMs + hangMs);
     const { prelude, words, passed } = host === 'Jest' ? jest : nodeTest;
