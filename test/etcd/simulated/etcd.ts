@@ -46,7 +46,7 @@ export class Member {
   readonly id: string;
   readonly address: string;
   outage: Outage | undefined;
-  /** The member's outage, or `undefined` while it is connected to the cluster. */
+  /** The member's outdated view, or `undefined` while it is connected to the cluster. */
   view: View | undefined;
   /** The work that runs when the member resumes after a hang. */
   readonly overdue: (() => void)[] = [];

@@ -61,7 +61,7 @@ async function patiently(condition: () => Promise<boolean>): Promise<void> {
 }
 
 export const programs = {
-  'no job is lost, each finish() commits once, and no attempt runs twice': async (sim) => {
+  'no job is lost, each finish happens once, and no attempt runs twice': async (sim) => {
     const queue = openQueue(sim.cluster, 'q');
     const attempts = new Set();
     const returned = new Set();
@@ -100,7 +100,7 @@ export const programs = {
     assert.deepEqual([returned.size, twice], [2, []]);
   },
 
-  'a schedule adds one job per due time, whichever processes declare it': async (sim) => {
+  'each due time of a schedule adds one job, whoever declares it': async (sim) => {
     const queue = openQueue(sim.cluster, 'q');
     const declare = (store) =>
       openQueue(store, 'q').schedule('tick', '*/20 * * * * *', { attemptsMax: 100, backoffMs: 20 });
