@@ -1,3 +1,6 @@
+/**
+ * Tests `ControlClient`, which calls an actor's methods over a MessagePort (its control channel).
+ */
 import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
 import test from 'ava';
@@ -8,7 +11,7 @@ import type { Clock } from '../../src/base/time/clock.js';
 
 interface Ends extends Disposable {
   readonly client: ControlClient;
-  /** Ends the far side, as the death of its thread would. */
+  /** Closes the remote port, as the death of its thread would. */
   readonly kill: () => void;
 }
 
@@ -21,7 +24,7 @@ function connect(methods: ControlMethods, clock?: Clock): Ends {
 
 const never = (): Promise<never> => new Promise(() => undefined);
 
-test('a call resolves to what the method returns or resolves to', async (t) => {
+test('call() resolves to the result of a synchronous or asynchronous remote method', async (t) => {
   using ends = connect({
     sum: (a: number, b: number) => a + b,
     later: async (value: unknown) => value,
@@ -31,7 +34,7 @@ test('a call resolves to what the method returns or resolves to', async (t) => {
   t.deepEqual(await ends.client.call('later', [new Map([[1, 2]])]), new Map([[1, 2]]));
 });
 
-test('an error keeps its code, its details and its cause', async (t) => {
+test('an error thrown by the remote method arrives with its code, details and cause', async (t) => {
   using ends = connect({
     refuse: () => {
       throw new RaftError('RAFT_LOG_FULL', 'no room', {
@@ -57,14 +60,14 @@ test('calling an unknown method or one inherited from Object is rejected', async
   }
 });
 
-test('an argument or a result that cannot be cloned rejects', async (t) => {
+test('call() rejects with RAFT_VALUE_NOT_CLONEABLE if an argument or the result cannot be cloned', async (t) => {
   using ends = connect({ handler: () => () => 1, take: () => undefined });
 
   await t.throwsAsync(ends.client.call('take', [() => 1]), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
   await t.throwsAsync(ends.client.call('handler'), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
 });
 
-test('a call to a side that dies rejects, and so does a later one', async (t) => {
+test('when the remote port closes, pending and later calls reject with RAFT_NODE_DOWN', async (t) => {
   const ends = connect({ never });
   const waiting = ends.client.call('never');
   const rejected = t.throwsAsync<RaftError>(waiting, { code: 'RAFT_NODE_DOWN' });
@@ -75,7 +78,7 @@ test('a call to a side that dies rejects, and so does a later one', async (t) =>
   await t.throwsAsync(ends.client.call('never'), { code: 'RAFT_NODE_DOWN' });
 });
 
-test('a close says why; the first one counts', async (t) => {
+test('after close(), pending and later calls reject with the error passed to the first close()', async (t) => {
   using ends = connect({ never });
   const rejected = t.throwsAsync(ends.client.call('never'), { code: 'RAFT_STOPPED' });
 
@@ -86,7 +89,7 @@ test('a close says why; the first one counts', async (t) => {
   await t.throwsAsync(ends.client.call('never'), { code: 'RAFT_STOPPED' });
 });
 
-test('a call rejects after its time limit, by the clock that was given', async (t) => {
+test('a call rejects with RAFT_TIMEOUT after timeoutMs, as measured by the injected clock', async (t) => {
   const timers: { delayMs: number; callback: () => void; isDisposed: boolean }[] = [];
   const clock: Clock = {
     nowMs: () => 0,
@@ -124,7 +127,7 @@ test('an aborted call rejects with the reason of the signal', async (t) => {
   await t.throwsAsync(late, { message: 'enough' });
 });
 
-test('the number of pending calls is limited, but updates still get through', async (t) => {
+test('with 1,024 calls pending, another call fails with RAFT_OVERLOADED unless it sets isUpdate', async (t) => {
   using ends = connect({ never, now: () => 1 });
   const waiting = Array.from({ length: 1_024 }, () => ends.client.call('never'));
 
@@ -136,7 +139,7 @@ test('the number of pending calls is limited, but updates still get through', as
   t.true(settled.every(({ status }) => status === 'rejected'));
 });
 
-test('only calls that wait keep the process alive, and a close closes the port', async (t) => {
+test('the port keeps the process alive only while a call is pending, and close() closes it', async (t) => {
   const { port1, port2 } = new MessageChannel();
   const client = new ControlClient(port1, 'n1');
   const closed = once(port2, 'close');

@@ -1,4 +1,7 @@
-/** Actors in threads and guests have the same kind of context. */
+/**
+ * Tests that the methods of `ActorContext` work without `this`. The test uses a guest (an actor in
+ * a thread that the supervisor did not start), whose context is the same as any other actor's.
+ */
 import test from 'ava';
 import { actorRef, messageActor, openGuest, Supervisor } from '../../src/actor/index.js';
 import { callDestructured, membersOf } from '../support/destructuring.js';

@@ -1,4 +1,8 @@
-// Only real threads can ring between any two instructions of a loop.
+/**
+ * Tests that an actor `Loop` never loses a wakeup. Senders wake a sleeping loop by ringing its
+ * doorbell, a word in shared memory. The test uses real threads, because only they can ring between
+ * any two instructions of the loop.
+ */
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { Loop } from '../../src/actor/loop.js';
@@ -9,10 +13,10 @@ import { livingSpace, received } from './fixtures/one-thread.js';
 const senders = [3, 4];
 const rounds = 10_000;
 
-// A round ends only when the loop has read all its frames. So a lost ring makes the test hang.
+// A round finishes only when the loop has read all of its frames, so a lost wakeup hangs the test.
 for (const canBlock of [false, true]) {
   test.serial(
-    `a loop misses no ring when two threads ring for its actors (canBlock: ${canBlock})`,
+    `a loop loses no wakeup when two threads send to its actors concurrently (canBlock: ${canBlock})`,
     async (t) => {
       const space = livingSpace();
       const loop = new Loop(space, 0, { canBlock });

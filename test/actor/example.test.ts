@@ -1,4 +1,4 @@
-// Threads are the subject here: the example starts some, and has to end by itself.
+/** Tests that examples/bring-your-own-actor.js prints the expected output and then exits. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

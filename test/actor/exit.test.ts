@@ -1,4 +1,4 @@
-// Processes are the subject here: one that has disposed its supervisor has to end by itself.
+/** Tests, in child processes, that supervisors and actor threads shut down cleanly. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -9,7 +9,7 @@ const run = promisify(execFile);
 test('a disposed supervisor leaves no thread, timer, port or listener behind @slow', async (t) => {
   const program = fileURLToPath(new URL('./fixtures/leaves-nothing.js', import.meta.url));
 
-  // Fails with a signal if the program has to be ended.
+  // This rejects if the program does not exit and has to be killed.
   const { stdout, stderr } = await run(process.execPath, [program], { timeout: 20_000 });
 
   t.deepEqual(JSON.parse(stdout), []);

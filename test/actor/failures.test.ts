@@ -1,6 +1,8 @@
 /**
- * How `ask` and `tell` fail: what arrives of an error, what the outcome says, and what happens to
- * responses in a burst, at an exit and at a disconnection. Most actors run in the test's thread.
+ * Tests how `ask` (request and response) and `tell` (one-way message) fail: which parts of an error
+ * reach the caller, and what happens to responses in a burst, at an exit and at a disconnection. An
+ * error's outcome is `rejected` if the handler certainly did not run, and `unknown` otherwise. Most
+ * actors run in the test's thread.
  */
 import test, { type ExecutionContext } from 'ava';
 import type { ActorContext } from '../../src/actor/behavior.js';
@@ -60,7 +62,7 @@ test.serial('an error arrives with its name, built-in class, code, cause and fie
 });
 
 test.serial(
-  'an AggregateError keeps the fields of its errors, and a cycle stays one',
+  'an AggregateError arrives with the fields of its errors and with its circular references',
   async (t) => {
     const part = Object.assign(new Error('part'), { code: 'E_PART' });
     const thrown = new AggregateError([part, 'text'], 'all failed');
@@ -116,7 +118,7 @@ test.serial('a DOMException and a thrown object or string arrive as errors', asy
 });
 
 test.serial(
-  "a handler that passes on another call's rejection has an unknown outcome",
+  "when a handler rethrows an error with the outcome 'rejected', its caller gets the outcome 'unknown'",
   async (t) => {
     const details = { outcome: 'rejected', nodeId: 'n2' } as const;
 
@@ -128,28 +130,36 @@ test.serial(
   },
 );
 
-test.serial('a control call is rejected only if its method did not run', async (t) => {
-  const thrown = new RaftError('RAFT_OVERLOADED', 'full', { details: { outcome: 'rejected' } });
-  const control = { run: throwing(thrown) };
-  const child = await start(supervise(t), 'a', () => ({}), { control });
+test.serial(
+  "a failed control call has the outcome 'rejected' only if its method did not run",
+  async (t) => {
+    const thrown = new RaftError('RAFT_OVERLOADED', 'full', { details: { outcome: 'rejected' } });
+    const control = { run: throwing(thrown) };
+    const child = await start(supervise(t), 'a', () => ({}), { control });
 
-  t.is(await child.call('run').catch(summaryOf), 'RAFT_OVERLOADED unknown');
-  t.is(await child.call('walk').catch(summaryOf), 'RAFT_CONTROL_FAILED rejected');
-  t.is(thrown.details.outcome, 'rejected');
-});
-
-test.serial('an error that is too large is reported with its beginning', async (t) => {
-  const thrown = Object.assign(new Error(`cannot parse ${'x'.repeat(1_200_000)}`), { code: 'BAD' });
-
-  const error = await errorOf(t, throwing(thrown));
-
-  t.is(summaryOf(error), 'RAFT_VALUE_TOO_LARGE unknown');
-  t.regex(error.message, /too large to send back \(cannot parse x{187}…\)/);
-  t.like(error.cause, { code: 'BAD' });
-});
+    t.is(await child.call('run').catch(summaryOf), 'RAFT_OVERLOADED unknown');
+    t.is(await child.call('walk').catch(summaryOf), 'RAFT_CONTROL_FAILED rejected');
+    t.is(thrown.details.outcome, 'rejected');
+  },
+);
 
 test.serial(
-  'a response that cannot be sent is reported even through the smallest ring',
+  'an oversized error arrives as RAFT_VALUE_TOO_LARGE with the start of its message',
+  async (t) => {
+    const thrown = Object.assign(new Error(`cannot parse ${'x'.repeat(1_200_000)}`), {
+      code: 'BAD',
+    });
+
+    const error = await errorOf(t, throwing(thrown));
+
+    t.is(summaryOf(error), 'RAFT_VALUE_TOO_LARGE unknown');
+    t.regex(error.message, /too large to send back \(cannot parse x{187}…\)/);
+    t.like(error.cause, { code: 'BAD' });
+  },
+);
+
+test.serial(
+  'an oversized or uncloneable response is reported to the caller even through the smallest ring buffer',
   async (t) => {
     const large = 'x'.repeat(300);
     const cases = [
@@ -179,7 +189,7 @@ test.serial(
 );
 
 test.serial(
-  'a control call says whether its argument or its result cannot be cloned',
+  "a control call with an uncloneable argument has the outcome 'rejected', and with an uncloneable result 'unknown'",
   async (t) => {
     const child = await start(supervise(t), 'a', () => ({}), { control: { get: () => errorOf } });
 
@@ -188,33 +198,36 @@ test.serial(
   },
 );
 
-test.serial('two actors that flood each other with asks get every answer @slow', async (t) => {
-  // The requests just fit into the ring, and their responses are twenty times its size.
-  const count = 5_000;
-  const supervisor = supervise(t, 2 ** 19);
-  const row = ({ at }): string => `${at}`.padEnd(2_000);
-  const guest = await openGuest(
-    supervisor.openPort([]),
-    messageActor(() => ({ row })),
-  );
-  supervisor.messenger.onReceive(({ message, answer }) => answer(row(message)));
-  const flood = ({ ask }, actor: number): Promise<boolean>[] =>
-    Array.from({ length: count }, async (_, at) => {
-      return (
-        (await ask(actorRef(actor), { kind: 'row', at }, { timeoutMs: 60_000 })) === row({ at })
-      );
-    });
+test.serial(
+  'two actors that flood each other with asks receive every response @slow',
+  async (t) => {
+    // The requests just fit into the ring, and their responses are twenty times its size.
+    const count = 5_000;
+    const supervisor = supervise(t, 2 ** 19);
+    const row = ({ at }): string => `${at}`.padEnd(2_000);
+    const guest = await openGuest(
+      supervisor.openPort([]),
+      messageActor(() => ({ row })),
+    );
+    supervisor.messenger.onReceive(({ message, answer }) => answer(row(message)));
+    const flood = ({ ask }, actor: number): Promise<boolean>[] =>
+      Array.from({ length: count }, async (_, at) => {
+        return (
+          (await ask(actorRef(actor), { kind: 'row', at }, { timeoutMs: 60_000 })) === row({ at })
+        );
+      });
 
-  const all = await Promise.all([
-    ...flood(supervisor, guest.context.id),
-    ...flood(guest.context, 0),
-  ]);
+    const all = await Promise.all([
+      ...flood(supervisor, guest.context.id),
+      ...flood(guest.context, 0),
+    ]);
 
-  t.is(all.filter(Boolean).length, 2 * count);
-});
+    t.is(all.filter(Boolean).length, 2 * count);
+  },
+);
 
 test.serial(
-  'a burst whose responses exceed the backlog is refused before it runs @slow',
+  'once the response backlog is full, further asks fail with RAFT_OVERLOADED without running @slow',
   async (t) => {
     const supervisor = supervise(t);
     const bytes = new Uint8Array(2 ** 20);
@@ -237,70 +250,82 @@ test.serial(
 );
 
 for (const timing of ['sync', 'microtask'] as const) {
-  test.serial(`a failed tell ends a thread that listens for errors (${timing})`, async (t) => {
-    const supervisor = supervise(t);
-    const journal = new Journal();
-    const worker = new URL('./fixtures/party-thread.js', import.meta.url);
-    const { actor } = await supervisor.start({
-      id: 'a',
-      worker,
-      data: journal.memory,
-      restart: 'temporary',
-    });
-    const death = deathOf(supervisor, 'a');
-    const send = (fields: Partial<Send>) =>
-      perform(supervisor, actor, { timing, request: 0, response: 0, ...fields } as Send);
+  test.serial(
+    `an error in a tell handler crashes the actor even if its thread catches uncaught errors (${timing})`,
+    async (t) => {
+      const supervisor = supervise(t);
+      const journal = new Journal();
+      const worker = new URL('./fixtures/party-thread.js', import.meta.url);
+      const { actor } = await supervisor.start({
+        id: 'a',
+        worker,
+        data: journal.memory,
+        restart: 'temporary',
+      });
+      const death = deathOf(supervisor, 'a');
+      const send = (fields: Partial<Send>) =>
+        perform(supervisor, actor, { timing, request: 0, response: 0, ...fields } as Send);
 
-    await send({ serial: 1, method: 'tell', act: 'throw' });
+      await send({ serial: 1, method: 'tell', act: 'throw' });
 
-    t.is(await send({ serial: 2, method: 'ask', act: 'return' }), 'RAFT_NODE_DOWN unknown');
-    t.is(journal.of(2).runs, 0, 'the next message does not see the half-changed state');
-    t.like(await death, { reason: 'error', error: { name: 'RangeError', message: '1' } });
-  });
+      t.is(await send({ serial: 2, method: 'ask', act: 'return' }), 'RAFT_NODE_DOWN unknown');
+      t.is(journal.of(2).runs, 0, 'the next message does not see the half-changed state');
+      t.like(await death, { reason: 'error', error: { name: 'RangeError', message: '1' } });
+    },
+  );
 }
 
-test.serial('a callback that throws or rejects terminates that actor', async (t) => {
-  const error = new Error('by design');
-  for (const name of ['linkAttached', 'peerDown', 'monitor', 'linkDetached']) {
-    for (const fail of [throwing(error), () => Promise.reject(error)]) {
-      const supervisor = supervise(t);
-      const { ref } = await start(supervisor, 'b', () => ({}));
-      const handlers = ({ monitor }: ActorContext) => {
-        if (name === 'monitor') monitor(ref, fail);
-        return {};
-      };
-      await start(supervisor, 'a', handlers, { [name]: fail });
-      const death = deathOf(supervisor, 'a');
+test.serial(
+  'a link, peerDown or monitor callback that throws or rejects terminates its actor',
+  async (t) => {
+    const error = new Error('by design');
+    for (const name of ['linkAttached', 'peerDown', 'monitor', 'linkDetached']) {
+      for (const fail of [throwing(error), () => Promise.reject(error)]) {
+        const supervisor = supervise(t);
+        const { ref } = await start(supervisor, 'b', () => ({}));
+        const handlers = ({ monitor }: ActorContext) => {
+          if (name === 'monitor') monitor(ref, fail);
+          return {};
+        };
+        await start(supervisor, 'a', handlers, { [name]: fail });
+        const death = deathOf(supervisor, 'a');
 
-      await supervisor.connect('a', 'b');
-      await supervisor.stop('b');
-      await supervisor.disconnect('a', 'b');
+        await supervisor.connect('a', 'b');
+        await supervisor.stop('b');
+        await supervisor.disconnect('a', 'b');
 
-      t.like(await death, { reason: 'error', error: { message: 'by design' } }, name);
+        t.like(await death, { reason: 'error', error: { message: 'by design' } }, name);
+      }
     }
-  }
-});
+  },
+);
 
-test.serial('an actor whose close fails after exit() dies of that error @slow', async (t) => {
-  const supervisor = supervise(t);
-  const close = () => Promise.reject(new Error('cannot close'));
-  const children = [
-    await supervisor.start({ id: 'a', worker: carelessWorker, restart: 'temporary' }),
-    await start(supervisor, 'b', ({ exit }) => ({ exit: () => exit() }), { close }),
-  ];
+test.serial(
+  "if close() rejects after exit(), the actor's death is reported with that error @slow",
+  async (t) => {
+    const supervisor = supervise(t);
+    const close = () => Promise.reject(new Error('cannot close'));
+    const children = [
+      await supervisor.start({ id: 'a', worker: carelessWorker, restart: 'temporary' }),
+      await start(supervisor, 'b', ({ exit }) => ({ exit: () => exit() }), { close }),
+    ];
 
-  for (const { id, ref } of children) {
-    const death = deathOf(supervisor, id);
-    supervisor.tell(ref, { kind: 'exit' });
-    t.like(await death, { reason: 'error', error: { message: 'cannot close' } });
-  }
-});
+    for (const { id, ref } of children) {
+      const death = deathOf(supervisor, id);
+      supervisor.tell(ref, { kind: 'exit' });
+      t.like(await death, { reason: 'error', error: { message: 'cannot close' } });
+    }
+  },
+);
 
-test.serial('a factory that throws fails the start with its error at once', async (t) => {
-  const starting = start(supervise(t), 'a', throwing(new Error('no config')));
+test.serial(
+  'an actor factory that throws makes start() reject with RAFT_WORKER_FAILED and its message',
+  async (t) => {
+    const starting = start(supervise(t), 'a', throwing(new Error('no config')));
 
-  await t.throwsAsync(starting, { code: 'RAFT_WORKER_FAILED', message: /no config/ });
-});
+    await t.throwsAsync(starting, { code: 'RAFT_WORKER_FAILED', message: /no config/ });
+  },
+);
 
 test.serial('an actor that exits after a burst first sends all its responses', async (t) => {
   const supervisor = supervise(t, 2 ** 13);
@@ -317,75 +342,87 @@ test.serial('an actor that exits after a burst first sends all its responses', a
   t.like(await death, { reason: 'normal' });
 });
 
-test.serial('refusals for a requester that never reads do not pile up', (t) => {
-  const link = { begin: () => false, refusal: 'full' };
-  const outbox = new Outbox(() => link);
-  const to = { peer: 1, incarnation: 1, correlationId: 1 };
+test.serial(
+  'the outbox holds at most 65,536 rejections for a requester that never reads, and drops the rest',
+  (t) => {
+    const link = { begin: () => false, refusal: 'full' };
+    const outbox = new Outbox(() => link);
+    const to = { peer: 1, incarnation: 1, correlationId: 1 };
 
-  for (let count = 0; count < 70_000; count += 1) outbox.refuse(to);
-  t.like(outbox, { waiting: 65_536, dropped: 70_000 - 65_536 });
+    for (let count = 0; count < 70_000; count += 1) outbox.refuse(to);
+    t.like(outbox, { waiting: 65_536, dropped: 70_000 - 65_536 });
 
-  link.refusal = 'dead';
-  outbox.flush();
-  link.refusal = 'full';
-  outbox.refuse(to);
-  t.is(outbox.waiting, 1);
-});
+    link.refusal = 'dead';
+    outbox.flush();
+    link.refusal = 'full';
+    outbox.refuse(to);
+    t.is(outbox.waiting, 1);
+  },
+);
 
-test.serial('a handler that exits still responds, and is the last one to run @slow', async (t) => {
-  const supervisor = supervise(t);
-  const { ref } = await supervisor.start({ id: 'a', worker, restart: 'temporary' });
-  const asks = [{ kind: 'add', by: 1 }, { kind: 'exit' }, { kind: 'read' }].map((message) =>
-    supervisor.ask(ref, message).catch(summaryOf),
-  );
+test.serial(
+  'a handler that calls exit() still responds, and no later message is handled @slow',
+  async (t) => {
+    const supervisor = supervise(t);
+    const { ref } = await supervisor.start({ id: 'a', worker, restart: 'temporary' });
+    const asks = [{ kind: 'add', by: 1 }, { kind: 'exit' }, { kind: 'read' }].map((message) =>
+      supervisor.ask(ref, message).catch(summaryOf),
+    );
 
-  // The responses stay unread until the actor is dead.
-  supervisor.mailbox.hold(ref.actor);
+    // The responses stay unread until the actor is dead.
+    supervisor.mailbox.hold(ref.actor);
 
-  t.deepEqual(await Promise.all(asks), [1, undefined, 'RAFT_NODE_DOWN unknown']);
-});
+    t.deepEqual(await Promise.all(asks), [1, undefined, 'RAFT_NODE_DOWN unknown']);
+  },
+);
 
-test.serial('a response is delivered if it is read between a crash and its notice', async (t) => {
-  const supervisor = supervise(t);
-  const { ref } = await start(supervisor, 'a', () => ({
-    get() {
-      process.nextTick(() => supervisor.crash('a'));
-      supervisor.mailbox.hold(ref.actor);
-      process.nextTick(() => supervisor.mailbox.unhold(ref.actor));
-      return 'last';
-    },
-  }));
+test.serial(
+  'a response is delivered if it is read after the actor crashed but before the crash is announced',
+  async (t) => {
+    const supervisor = supervise(t);
+    const { ref } = await start(supervisor, 'a', () => ({
+      get() {
+        process.nextTick(() => supervisor.crash('a'));
+        supervisor.mailbox.hold(ref.actor);
+        process.nextTick(() => supervisor.mailbox.unhold(ref.actor));
+        return 'last';
+      },
+    }));
 
-  t.is(await supervisor.ask(ref, { kind: 'get' }), 'last');
-});
+    t.is(await supervisor.ask(ref, { kind: 'get' }), 'last');
+  },
+);
 
-test.serial('a handler that outlives its actor sends nothing', async (t) => {
-  const supervisor = supervise(t);
-  const contexts: ActorContext[] = [];
-  let finish: ((value: string) => void) | undefined;
-  const { ref } = await start(supervisor, 'a', (context) => {
-    contexts.push(context);
-    const wait = () =>
-      new Promise((resolve) => {
-        finish = resolve;
-      });
-    return { wait, echo: ({ value }) => value };
-  });
-  const waiting = supervisor.ask(ref, { kind: 'wait' }).catch(summaryOf);
-  await until(() => finish);
-  const ready = eventOf(supervisor, 'ready', 'a');
-  await supervisor.crash('a');
-  await ready;
-  t.is(await supervisor.ask(ref, { kind: 'echo', value: 1 }), 1);
+test.serial(
+  'the response of a handler that finishes after its actor crashed is dropped',
+  async (t) => {
+    const supervisor = supervise(t);
+    const contexts: ActorContext[] = [];
+    let finish: ((value: string) => void) | undefined;
+    const { ref } = await start(supervisor, 'a', (context) => {
+      contexts.push(context);
+      const wait = () =>
+        new Promise((resolve) => {
+          finish = resolve;
+        });
+      return { wait, echo: ({ value }) => value };
+    });
+    const waiting = supervisor.ask(ref, { kind: 'wait' }).catch(summaryOf);
+    await until(() => finish);
+    const ready = eventOf(supervisor, 'ready', 'a');
+    await supervisor.crash('a');
+    await ready;
+    t.is(await supervisor.ask(ref, { kind: 'echo', value: 1 }), 1);
 
-  finish('late');
+    finish('late');
 
-  t.is(await waiting, 'RAFT_NODE_DOWN unknown');
-  t.is(await supervisor.ask(ref, { kind: 'echo', value: 2 }), 2);
-  t.is(contexts[0].messenger.counters.answersDropped, 1);
-});
+    t.is(await waiting, 'RAFT_NODE_DOWN unknown');
+    t.is(await supervisor.ask(ref, { kind: 'echo', value: 2 }), 2);
+    t.is(contexts[0].messenger.counters.answersDropped, 1);
+  },
+);
 
-test.serial('a disconnection rejects the pending asks at once', async (t) => {
+test.serial('disconnect() rejects the pending asks with RAFT_NODE_DOWN', async (t) => {
   const supervisor = supervise(t);
   const { ref } = await start(supervisor, 'a', () => ({ never: () => new Promise(() => {}) }));
   const { context } = await openGuest(supervisor.openPort(['a']));
@@ -396,20 +433,26 @@ test.serial('a disconnection rejects the pending asks at once', async (t) => {
   t.is(await asked, 'RAFT_NODE_DOWN unknown');
 });
 
-test.serial('an ask after a close is rejected, and one before it is unknown', async (t) => {
-  const supervisor = supervise(t);
-  const { ref } = await start(supervisor, 'a', () => ({ never: () => new Promise(() => {}) }));
-  const ask = () => supervisor.ask(ref, { kind: 'never' }).catch(summaryOf);
-  const before = ask();
+test.serial(
+  "disposing a supervisor fails pending asks with the outcome 'unknown', and later ones with 'rejected'",
+  async (t) => {
+    const supervisor = supervise(t);
+    const { ref } = await start(supervisor, 'a', () => ({ never: () => new Promise(() => {}) }));
+    const ask = () => supervisor.ask(ref, { kind: 'never' }).catch(summaryOf);
+    const before = ask();
 
-  await supervisor[Symbol.asyncDispose]();
+    await supervisor[Symbol.asyncDispose]();
 
-  t.deepEqual([await before, await ask()], ['RAFT_STOPPED unknown', 'RAFT_STOPPED rejected']);
-});
+    t.deepEqual([await before, await ask()], ['RAFT_STOPPED unknown', 'RAFT_STOPPED rejected']);
+  },
+);
 
-test.serial('an ask to a name or to the sender itself says what to do instead', async (t) => {
-  const { ask } = supervise(t);
+test.serial(
+  'an ask addressed to a name instead of a ref, or to the sender itself, fails with an explanation',
+  async (t) => {
+    const { ask } = supervise(t);
 
-  await t.throwsAsync(ask('a', { kind: 'x' }), { code: 'RAFT_UNKNOWN_NODE', message: /'ref'/ });
-  await t.throwsAsync(ask(actorRef(0), { kind: 'x' }), { message: /to itself/ });
-});
+    await t.throwsAsync(ask('a', { kind: 'x' }), { code: 'RAFT_UNKNOWN_NODE', message: /'ref'/ });
+    await t.throwsAsync(ask(actorRef(0), { kind: 'x' }), { message: /to itself/ });
+  },
+);

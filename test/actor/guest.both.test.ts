@@ -1,4 +1,7 @@
-// Threads are the subject here: actors in threads that the supervisor did not start.
+/**
+ * Tests guests: actors that join a supervisor with `openGuest()` from a thread that the supervisor
+ * did not start.
+ */
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -53,23 +56,20 @@ test.serial("a guest on its supervisor's thread can use tell and ask", async (t)
   t.deepEqual(guest.context.peers(), [actor]);
 });
 
-test.serial(
-  'a guest that is given the id of a peer that has left is not its own peer',
-  async (t) => {
-    await using supervisor = new Supervisor();
-    const first = await openGuest(supervisor.openPort([]));
-    const { id } = first.context;
-    const port = supervisor.openPort([id]);
-    await first[Symbol.asyncDispose]();
-    await until(() => supervisor.linkTo(id) === undefined);
+test.serial('a guest that reuses the id of a departed peer is not linked to itself', async (t) => {
+  await using supervisor = new Supervisor();
+  const first = await openGuest(supervisor.openPort([]));
+  const { id } = first.context;
+  const port = supervisor.openPort([id]);
+  await first[Symbol.asyncDispose]();
+  await until(() => supervisor.linkTo(id) === undefined);
 
-    await using second = await openGuest(port);
+  await using second = await openGuest(port);
 
-    t.is(second.context.id, id);
-    t.deepEqual(second.context.peers(), []);
-    t.is(supervisor.linkMemory(id, id), undefined);
-  },
-);
+  t.is(second.context.id, id);
+  t.deepEqual(second.context.peers(), []);
+  t.is(supervisor.linkMemory(id, id), undefined);
+});
 
 test.serial("a guest's requests time out according to the clock it was given", async (t) => {
   await using supervisor = new Supervisor();
@@ -87,20 +87,23 @@ test.serial("a guest's requests time out according to the clock it was given", a
   await t.throwsAsync(asked, { code: 'RAFT_TIMEOUT' });
 });
 
-test.serial('a guest has its incarnation before its peers are notified of it', async (t) => {
-  await using supervisor = new Supervisor();
-  const incarnations: number[] = [];
-  // The event is emitted just before the two actors are notified.
-  using _subscription = supervisor.subscribe((event) => {
-    if (event.kind === 'connected')
-      incarnations.push(supervisor.space.incarnation(event.actors[0]));
-  });
-  await supervisor.start({ id: 'a', worker });
-  await using guest = await openGuest(supervisor.openPort(['a']));
+test.serial(
+  "a guest's incarnation number is set before its peers are notified of the guest",
+  async (t) => {
+    await using supervisor = new Supervisor();
+    const incarnations: number[] = [];
+    // The event is emitted just before the two actors are notified.
+    using _subscription = supervisor.subscribe((event) => {
+      if (event.kind === 'connected')
+        incarnations.push(supervisor.space.incarnation(event.actors[0]));
+    });
+    await supervisor.start({ id: 'a', worker });
+    await using guest = await openGuest(supervisor.openPort(['a']));
 
-  t.is(guest.context.peers().length, 1);
-  t.deepEqual(incarnations, [1]);
-});
+    t.is(guest.context.peers().length, 1);
+    t.deepEqual(incarnations, [1]);
+  },
+);
 
 test.serial('a guest can be asked by its peers and by the supervisor', async (t) => {
   await using supervisor = new Supervisor();
@@ -110,7 +113,7 @@ test.serial('a guest can be asked by its peers and by the supervisor', async (t)
     messageActor(() => ({ name: () => 'a guest' })),
   );
   const { id } = guest.context;
-  // Whom the guest has reached knows it.
+  // Once the peer has responded, it is known to have a link to the guest.
   await guest.context.ask(obligingRef(actor), { kind: 'add', by: 0 });
 
   t.is(await supervisor.ask(actorRef(id), { kind: 'name' }), 'a guest');
@@ -119,7 +122,7 @@ test.serial('a guest can be asked by its peers and by the supervisor', async (t)
 });
 
 test.serial(
-  'a guest in another thread talks to actors without passing through this one @slow',
+  "messages between an actor and a guest in another thread bypass the supervisor's mailbox @slow",
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -134,7 +137,7 @@ test.serial(
 );
 
 test.serial(
-  'a guest that leaves is taken down at its peers, and its id is used again',
+  'closing a guest rejects its pending asks, unlinks it from its peers and frees its id for reuse',
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -184,7 +187,7 @@ test.serial(
 );
 
 test.serial(
-  'an id is not used again while a peer may still hold its old links (pitfall 41) @slow',
+  "a dead guest's id is not reused while a paused peer may still hold its links (pitfall 41) @slow",
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -204,7 +207,7 @@ test.serial(
 );
 
 test.serial(
-  'the death of an actor rejects what a guest in another thread asked of it @slow',
+  'when an actor crashes, a pending ask from a guest in another thread rejects with RAFT_NODE_DOWN @slow',
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -222,7 +225,7 @@ test.serial(
   },
 );
 
-test.serial('a guest has the links of a peer that was restarted', async (t) => {
+test.serial('a guest can still ask a peer after that peer was restarted', async (t) => {
   await using supervisor = new Supervisor();
   const { actor } = await supervisor.start({ id: 'a', worker });
   await using guest = await openGuest(supervisor.openPort(['a']));
@@ -233,7 +236,7 @@ test.serial('a guest has the links of a peer that was restarted', async (t) => {
 });
 
 test.serial(
-  'the end of the supervisor rejects what a guest asked, and closes its behavior',
+  "disposing the supervisor rejects a guest's asks with RAFT_STOPPED and calls its close() once",
   async (t) => {
     const supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -288,7 +291,7 @@ test.serial(
   },
 );
 
-test.serial('an idle guest keeps no thread alive', async (t) => {
+test.serial('an idle guest does not keep its thread alive', async (t) => {
   await using supervisor = new Supervisor();
   const { actor } = await supervisor.start({ id: 'a', worker });
   const thread = await GuestThread.start(supervisor.openPort(['a']));
@@ -301,18 +304,21 @@ test.serial('an idle guest keeps no thread alive', async (t) => {
   t.is((await death).reason, 'crashed', 'it did not say good-bye');
 });
 
-test.serial('a port takes no actor id before a thread opens it', async (t) => {
-  await using supervisor = new Supervisor({ actorsMax: 3 });
-  const { actor } = await supervisor.start({ id: 'a', worker });
+test.serial(
+  'openPort() uses up no actor id until openGuest() is called with the port',
+  async (t) => {
+    await using supervisor = new Supervisor({ actorsMax: 3 });
+    const { actor } = await supervisor.start({ id: 'a', worker });
 
-  const ports = Array.from({ length: 5_000 }, () => supervisor.openPort(['a']));
-  const [port = t.fail(), last = port] = [ports[0], ports.at(-1)];
+    const ports = Array.from({ length: 5_000 }, () => supervisor.openPort(['a']));
+    const [port = t.fail(), last = port] = [ports[0], ports.at(-1)];
 
-  await using guest = await openGuest(last);
-  t.is(await guest.context.ask(obligingRef(actor), { kind: 'add', by: 3 }), 3);
-  t.is(supervisor.counters().guests, 1);
-  await t.throwsAsync(openGuest(port), { code: 'RAFT_OVERLOADED' });
-});
+    await using guest = await openGuest(last);
+    t.is(await guest.context.ask(obligingRef(actor), { kind: 'add', by: 3 }), 3);
+    t.is(supervisor.counters().guests, 1);
+    await t.throwsAsync(openGuest(port), { code: 'RAFT_OVERLOADED' });
+  },
+);
 
 for (const order of ['exit', 'throw', 'idle', 'terminate'] as const) {
   soak(`a thread that exits by '${order}' releases its actor id`, async (t) => {
@@ -331,17 +337,20 @@ for (const order of ['exit', 'throw', 'idle', 'terminate'] as const) {
   });
 }
 
-test.serial('a guest that fails in a tell is reported with its error', async (t) => {
-  await using supervisor = new Supervisor();
-  const thread = await GuestThread.start(supervisor.openPort([]));
-  const thrown = once(thread.worker, 'error');
-  const death = deathOf(supervisor, thread.id);
+test.serial(
+  'a guest that crashes while handling a tell is reported as dead with its error',
+  async (t) => {
+    await using supervisor = new Supervisor();
+    const thread = await GuestThread.start(supervisor.openPort([]));
+    const thrown = once(thread.worker, 'error');
+    const death = deathOf(supervisor, thread.id);
 
-  supervisor.tell(actorRef(thread.id), { kind: 'misspelt' });
+    supervisor.tell(actorRef(thread.id), { kind: 'misspelt' });
 
-  t.like(await thrown, [{ code: 'RAFT_CONTROL_FAILED' }]);
-  t.like(await death, { reason: 'error', error: { code: 'RAFT_CONTROL_FAILED' } });
-});
+    t.like(await thrown, [{ code: 'RAFT_CONTROL_FAILED' }]);
+    t.like(await death, { reason: 'error', error: { code: 'RAFT_CONTROL_FAILED' } });
+  },
+);
 
 test.serial('a thread that exits while opening a port holds no actor id', async (t) => {
   await using supervisor = new Supervisor({ actorsMax: 2 });
@@ -349,7 +358,8 @@ test.serial('a thread that exits while opening a port holds no actor id', async 
   const worker = new Worker(new URL('./fixtures/guest-call.js', import.meta.url), {
     workerData: { port: supervisor.openPort([]), hasCalled },
   });
-  // This thread stands still, so that it hears of the guest when the guest's thread is ending.
+  // Block this thread, so that it sees the guest's request only while the guest's thread is
+  // exiting.
   Atomics.wait(hasCalled, 0, 0);
   await worker.terminate();
   await until(() => supervisor.linkTo(1) === undefined);
@@ -372,20 +382,24 @@ test.serial(
   },
 );
 
-soak('hundreds of guests come and go while a peer of theirs is paused', async (t) => {
-  const linkOptions = { controlBytes: 4096, bulkBytes: 4096 };
-  await using supervisor = new Supervisor({ linkOptions, actorsMax: 512 });
-  const { actor } = await supervisor.start({ id: 'a', worker });
-  await supervisor.pause('a');
+soak(
+  '400 guests can join and leave while their peer is paused, and the peer works after it resumes',
+  async (t) => {
+    const linkOptions = { controlBytes: 4096, bulkBytes: 4096 };
+    await using supervisor = new Supervisor({ linkOptions, actorsMax: 512 });
+    const { actor } = await supervisor.start({ id: 'a', worker });
+    await supervisor.pause('a');
 
-  // Three pieces of news for each: more than calls may wait.
-  const port = supervisor.openPort(['a']);
-  const guests = await Promise.all(Array.from({ length: 400 }, () => openGuest(port)));
-  await Promise.all(guests.map((guest) => guest.close()));
-  await until(() => supervisor.counters().guests === 0);
-  supervisor.resume('a');
+    // Each guest causes three updates for the peer, which in total exceeds the limit on pending
+    // calls.
+    const port = supervisor.openPort(['a']);
+    const guests = await Promise.all(Array.from({ length: 400 }, () => openGuest(port)));
+    await Promise.all(guests.map((guest) => guest.close()));
+    await until(() => supervisor.counters().guests === 0);
+    supervisor.resume('a');
 
-  await until(() => supervisor.counters().links.length === 2);
-  await using guest = await openGuest(supervisor.openPort(['a']));
-  t.is(await guest.context.ask(obligingRef(actor), { kind: 'add', by: 3 }), 3);
-});
+    await until(() => supervisor.counters().links.length === 2);
+    await using guest = await openGuest(supervisor.openPort(['a']));
+    t.is(await guest.context.ask(obligingRef(actor), { kind: 'add', by: 3 }), 3);
+  },
+);

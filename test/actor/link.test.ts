@@ -1,3 +1,9 @@
+/**
+ * Tests links, the one-way channels between two actors. A link has two ring buffers in shared
+ * memory, the control lane and the bulk lane, which carry messages called frames. Frames normally
+ * travel directly, but can be routed through the supervisor (a detour) for fault injection. A
+ * routed frame is settled once it no longer counts as in flight.
+ */
 import test from 'ava';
 import { markDuplicate } from '../../src/actor/mailbox/envelope.js';
 import { LinkMemory } from '../../src/actor/mailbox/link.js';
@@ -5,7 +11,7 @@ import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { ringReason } from '../../src/actor/space.js';
 import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
 
-test('a frame carries source, destination, incarnations, kind, lane and correlation', (t) => {
+test('a frame carries its source, destination, incarnations, kind, lane and correlation id', (t) => {
   const space = livingSpace();
   space.setIncarnation(1, 7);
   space.setIncarnation(2, 9);
@@ -34,7 +40,7 @@ test('a frame carries source, destination, incarnations, kind, lane and correlat
   t.is(writer.destinationIncarnation, 9);
 });
 
-test('ids up to 65,535 fit the envelope', (t) => {
+test('the frame header can hold an actor id as large as 65,534', (t) => {
   const { space, buffers } = pair();
   const memory = new LinkMemory(buffers);
   new LinkWriter(space, { ...buffers, source: 0xfffe }, undefined, 3).send(
@@ -47,7 +53,7 @@ test('ids up to 65,535 fit the envelope', (t) => {
   t.is(memory.bytes.readUInt16LE(memory.bulk.dataStart + 6), 2);
 });
 
-test('a full ring pushes back and counts; a frame that can never fit is too large', (t) => {
+test("send() fails with 'full' when the ring buffer is full, and with 'too-large' if the frame can never fit", (t) => {
   const { writer, mailbox } = pair({ bulkBytes: 256 });
   const body = Buffer.from('x'.repeat(32));
   while (writer.send('bulk', 1, body));
@@ -61,7 +67,7 @@ test('a full ring pushes back and counts; a frame that can never fit is too larg
   t.true(writer.send('bulk', 1, body));
 });
 
-test('a ring grows under frames, for a reader and a writer that saw it small', (t) => {
+test('a ring buffer grows to fit large frames, and a reader and writer opened earlier keep working', (t) => {
   const { space, buffers, writer, mailbox } = pair({ bulkBytes: 2 ** 21 });
   const small = buffers.memory.byteLength;
   const bodies = [100, 100_000, 200_000, 300_000].map((size, at) => String(at).repeat(size));
@@ -92,7 +98,7 @@ test('a detached writer rejects frames even when its actor id is live again', (t
   t.is(writer.refusal, 'dead');
 });
 
-test('a producer under backpressure gets one doorbell ring when space is freed', (t) => {
+test('a producer under backpressure is woken once when space is freed', (t) => {
   const { space, writer, mailbox } = pair({ bulkBytes: 256 });
   while (writer.send('bulk', 1, Buffer.alloc(32)));
 
@@ -104,7 +110,7 @@ test('a producer under backpressure gets one doorbell ring when space is freed',
   t.is(space.takeReasons(1), 0, 'nobody waits for room any more');
 });
 
-test('a routed frame goes by way of the supervisor and is settled at its destination', (t) => {
+test('a routed frame passes through the supervisor and counts as in flight until it is received', (t) => {
   const { writer, mailbox, supervisor, onward } = detour();
   writer.memory.setRouted(true);
 
@@ -117,7 +123,7 @@ test('a routed frame goes by way of the supervisor and is settled at its destina
   t.is(writer.memory.routedInFlight, 0);
 });
 
-test('a link goes back to express only when its detour is empty, so its order is kept', (t) => {
+test('a link returns to direct delivery only when no routed frames are in flight, which preserves order', (t) => {
   const { writer, mailbox, supervisor, onward } = detour();
   writer.send('bulk', 1, Buffer.from('1 express'));
   writer.memory.setRouted(true);
@@ -135,9 +141,9 @@ test('a link goes back to express only when its detour is empty, so its order is
   t.deepEqual(received(mailbox), ['4 express']);
 });
 
-test('what went straight before the switch is handed out before what was routed, in each lane', (t) => {
+test('in each lane, frames sent directly before routing began are delivered before the routed ones', (t) => {
   const { buffers, writer, mailbox, supervisor, onward } = detour();
-  // Attached anew, the direct ring is looked at after that of the supervisor.
+  // After it is attached again, the direct ring is read after the supervisor's ring.
   mailbox.attach(buffers);
   for (const lane of ['bulk', 'control'] as const) {
     writer.memory.setRouted(false);
@@ -151,7 +157,7 @@ test('what went straight before the switch is handed out before what was routed,
   }
 });
 
-test('a frame that was dropped on the way settles when the supervisor says so', (t) => {
+test('a routed frame that the supervisor drops no longer counts as in flight after settle()', (t) => {
   const { writer, supervisor } = detour();
   writer.memory.setRouted(true);
   writer.send('bulk', 1, Buffer.from('a'));
@@ -162,7 +168,7 @@ test('a frame that was dropped on the way settles when the supervisor says so', 
   t.is(writer.memory.routedInFlight, 0);
 });
 
-test('a duplicate made on the way settles nothing', (t) => {
+test('receiving a duplicate of a routed frame does not lower the in-flight count twice', (t) => {
   const { writer, mailbox, supervisor, onward } = detour();
   writer.memory.setRouted(true);
   writer.send('bulk', 1, Buffer.from('a'));
@@ -180,7 +186,7 @@ test('a duplicate made on the way settles nothing', (t) => {
   t.is(writer.memory.routedInFlight, 1, 'b is still under way');
 });
 
-test('frames of the time before an end died settle nothing afterwards (pitfall 41)', (t) => {
+test('settling a frame sent before resetRoute() does not lower the in-flight count (pitfall 41)', (t) => {
   const { writer, supervisor } = detour();
   writer.memory.setRouted(true);
   writer.send('bulk', 1, Buffer.from('old'));
@@ -197,7 +203,7 @@ test('frames of the time before an end died settle nothing afterwards (pitfall 4
   t.is(writer.memory.routedInFlight, 0, 'never below none');
 });
 
-test('the generations of a detour may wrap', (t) => {
+test("the in-flight count stays correct when the route's generation counter wraps around", (t) => {
   const { writer } = detour();
   for (let death = 0; death < 2_500; death += 1) {
     writer.memory.resetRoute();

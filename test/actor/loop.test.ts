@@ -1,3 +1,7 @@
+/**
+ * Tests `Loop`, which schedules the actors of one thread. A turn is one call of an actor's `turn()`
+ * function. An idle loop sleeps until a sender rings its doorbell, a word in shared memory.
+ */
 import test from 'ava';
 import { Loop, type Runnable } from '../../src/actor/loop.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
@@ -20,17 +24,17 @@ function enterLoop(loop: Loop, mailbox: Mailbox, part: Part): Disposable {
   return loop.enter({ mailbox, turn: () => false, fail, ...part });
 }
 
-/** A loop as in another thread than `space`. So a ring of `space` uses the doorbell. */
+/** Creates a loop that acts as if it were in another thread, so that `space` uses the doorbell. */
 function loopOf({ buffers }: Space, bell: number): Loop {
   return new Loop(new Space(buffers), bell);
 }
 
-test('a frame that comes after the drain and before sleep is not slept over', async (t) => {
+test('a frame that arrives just before the loop sleeps does not cause a lost wakeup', async (t) => {
   const { space, writer, mailbox } = pair();
   const seen: string[] = [];
   const { turns, turn } = counted(() => {
     seen.push(...received(mailbox));
-    // The bell is awake: nobody rings.
+    // The loop is awake, so this send does not ring the doorbell.
     if (turns() === 1) writer.send('bulk', 1, Buffer.from('late'));
     return false;
   });
@@ -57,7 +61,7 @@ test('space freed between a loop iteration and sleep does not cause a lost wakeu
   t.is(turns(), 2);
 });
 
-test('a quiet frame waits for a ring, even if the loop is awake', async (t) => {
+test('a frame sent with isQuiet is not read until its actor is woken, even if the loop is running', async (t) => {
   const { space, writer, mailbox } = pair();
   const loop = loopOf(space, 0);
   const seen: string[] = [];
@@ -76,7 +80,7 @@ test('a quiet frame waits for a ring, even if the loop is awake', async (t) => {
   await until(() => seen.length === 1);
 });
 
-test('a sleeping loop wakes for a frame, and takes no turn without one', async (t) => {
+test('a sleeping loop wakes up and gives the actor exactly one turn for each frame', async (t) => {
   const { space, writer, mailbox } = pair();
   const { turns, turn } = counted(() => received(mailbox).length < 0);
   using _lodging = enter({ space, mailbox }, { turn });
@@ -90,7 +94,7 @@ test('a sleeping loop wakes for a frame, and takes no turn without one', async (
   t.is(turns(), 51, 'one turn for each frame');
 });
 
-test('actors of one thread pass a frame on without a sleep, and only those with mail work', async (t) => {
+test('a frame between actors of one thread arrives by the next tick, and idle actors get no turn', async (t) => {
   const there = pair();
   const { space } = there;
   const loop = new Loop(space, 0);
@@ -112,7 +116,7 @@ test('actors of one thread pass a frame on without a sleep, and only those with 
   t.is(idle.turns(), 1);
 });
 
-test('after an actor has left its loop, its id can live in another thread', async (t) => {
+test("after an actor has left its loop, another thread's loop can serve the same actor id", async (t) => {
   const { space, writer, mailbox } = pair();
   const first = counted(() => received(mailbox).length < 0);
   const left = enter({ space, mailbox }, first);
@@ -128,7 +132,7 @@ test('after an actor has left its loop, its id can live in another thread', asyn
   t.is(first.turns(), 1);
 });
 
-test('a paused actor that is due keeps its thread asleep', async (t) => {
+test('the loop does not keep polling a paused actor whose deadline has passed', async (t) => {
   const { space, mailbox } = pair();
   let asked = 0;
   const dueMs = (): number => {
@@ -145,7 +149,7 @@ test('a paused actor that is due keeps its thread asleep', async (t) => {
   t.is(asked, before);
 });
 
-test('a flood starves neither timers nor the control plane', async (t) => {
+test('an actor that is always busy does not starve timers', async (t) => {
   const { turns, turn } = counted(() => true);
   using _lodging = enter(pair(), { turn });
 
@@ -154,7 +158,7 @@ test('a flood starves neither timers nor the control plane', async (t) => {
   t.true(turns() > 0);
 });
 
-test('the event loop runs although actors ring each other for ever', async (t) => {
+test('timers still fire while an actor keeps waking itself through process.nextTick()', async (t) => {
   const { space } = pair();
   const loop = new Loop(space, 0);
   const { turns, turn } = counted(() => {
@@ -168,7 +172,7 @@ test('the event loop runs although actors ring each other for ever', async (t) =
   t.true(turns() > 0);
 });
 
-test('an actor gets a turn when it is due, and a timer that is early is set again', async (t) => {
+test('an actor gets a turn at its dueMs() deadline, and not earlier if the timer fires early', async (t) => {
   // Until it is set, the turn is always 2 ms away, however slow the machine is.
   let dueMs: number | undefined;
   const turnsMs: number[] = [];
@@ -187,7 +191,7 @@ test('an actor gets a turn when it is due, and a timer that is early is set agai
   t.true((turnsMs[1] ?? 0) >= start + 20);
 });
 
-test('after a turn that a timer caused, the doorbell still works', async (t) => {
+test('after a turn triggered by a timer, an incoming frame still wakes the loop', async (t) => {
   const { space, writer, mailbox } = pair();
   let dueMs = systemClock.nowMs() + 1;
   let frames = 0;
@@ -205,7 +209,7 @@ test('after a turn that a timer caused, the doorbell still works', async (t) => 
   t.is(frames, 1);
 });
 
-test('an actor that has left takes no further turn', async (t) => {
+test('an actor that has left the loop gets no more turns', async (t) => {
   const { space, writer, mailbox } = pair();
   const { turns, turn } = counted(() => false);
   const registration = enter({ space, mailbox }, { turn });
@@ -218,7 +222,7 @@ test('an actor that has left takes no further turn', async (t) => {
   t.is(turns(), 1);
 });
 
-test('an actor that throws leaves; the others in its thread go on', async (t) => {
+test('an actor that throws is removed from the loop, while the other actors keep running', async (t) => {
   const { space, writer, mailbox } = pair();
   const loop = loopOf(space, 0);
   const errors: unknown[] = [];
@@ -240,7 +244,7 @@ test('an actor that throws leaves; the others in its thread go on', async (t) =>
   t.is(errors.length, 1);
 });
 
-test('a pause stops one actor of a thread, until it is resumed', async (t) => {
+test('a paused actor gets no turns until it is resumed, while the others in its thread keep running', async (t) => {
   const { space, writer, mailbox } = pair();
   const loop = loopOf(space, 0);
   const other = counted(() => false);
@@ -282,7 +286,7 @@ function counted(turn: () => boolean): { turns: () => number; turn: () => boolea
   };
 }
 
-test('a loop without actors leaves its doorbell to the next thread that gets it', async (t) => {
+test('a loop whose last actor has left does not interfere with the next thread that uses its doorbell', async (t) => {
   const { space, mailbox } = pair();
   const { turns, turn } = counted(() => false);
   const lodging = enter({ space, mailbox }, { turn });
@@ -298,7 +302,7 @@ test('a loop without actors leaves its doorbell to the next thread that gets it'
   space.remind(mailbox.owner);
 });
 
-test('a thread that is about to end opens no wait, but the next incarnation does', (t) => {
+test("after forbidWaits(), a thread starts no waitAsync, but the actor's next incarnation does", (t) => {
   const { space, mailbox } = pair();
   const { owner } = mailbox;
   const own = new Space(space.buffers);

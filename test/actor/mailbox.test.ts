@@ -1,3 +1,8 @@
+/**
+ * Tests `Mailbox`, which reads the frames (messages) that other actors send to one actor. Each
+ * sender has a control lane and a lower-priority bulk lane. A drain is one pass over the waiting
+ * frames, and an incarnation is one life of an actor between restarts.
+ */
 import test from 'ava';
 import { allocateLink } from '../../src/actor/mailbox/link.js';
 import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
@@ -27,7 +32,7 @@ test('control frames overtake a saturated bulk lane (pitfall 43)', (t) => {
   t.is(first.length, 10, 'and the budget is kept');
 });
 
-test('a control frame that comes between two drains is first in the next one (pitfall 43)', (t) => {
+test('a control frame that arrives between two drains is delivered first in the next one (pitfall 43)', (t) => {
   const { writer, mailbox } = pair();
   for (let count = 0; count < 20; count += 1) writer.send('bulk', 1, Buffer.from('bulk'));
   received(mailbox, { framesMax: 5 });
@@ -45,7 +50,7 @@ test('a drain of bulk frames stops at its frame limit or byte limit', (t) => {
   t.is(received(mailbox).length, 15);
 });
 
-test('a drain leaves half of a ring to its producer, however much it writes meanwhile', (t) => {
+test('a drain stops after half a ring buffer, so a producer that keeps writing is never blocked', (t) => {
   const { writer, mailbox } = pair({ bulkBytes: 1_024, controlBytes: 1_024 });
   for (const lane of ['bulk', 'control'] as const) {
     writer.send(lane, 1, Buffer.alloc(32));
@@ -63,7 +68,7 @@ test('a drain leaves half of a ring to its producer, however much it writes mean
   }
 });
 
-test('producers take turns: a flood of one does not keep the others waiting', (t) => {
+test('drains serve the producers round-robin, so one flooding producer cannot starve the others', (t) => {
   const { mailbox, writers } = three();
   for (const [at, writer] of writers.entries()) {
     for (let count = 0; count < 30; count += 1) writer.send('bulk', 1, Buffer.from(`${at}`));
@@ -74,7 +79,7 @@ test('producers take turns: a flood of one does not keep the others waiting', (t
   t.deepEqual(new Set(heads), new Set(['0', '1', '2']));
 });
 
-test('a held source is not read, its control lane is, and its producer is pushed back', (t) => {
+test("hold() stops reading a sender's bulk lane and causes backpressure, but control frames still arrive", (t) => {
   const { writer, mailbox } = pair({ bulkBytes: 256 });
   mailbox.hold(1);
   while (writer.send('bulk', 1, Buffer.from('bulk')));
@@ -88,7 +93,7 @@ test('a held source is not read, its control lane is, and its producer is pushed
   t.is(received(mailbox).length + received(mailbox).length, 6);
 });
 
-test('a hold in the middle of a drain leaves the rest unread', (t) => {
+test('calling hold() during a drain leaves the remaining frames unread until unhold()', (t) => {
   const { writer, mailbox } = pair();
   for (const body of ['1', '2', '3']) writer.send('bulk', 1, Buffer.from(body));
 
@@ -100,7 +105,7 @@ test('a hold in the middle of a drain leaves the rest unread', (t) => {
   t.deepEqual(received(mailbox), ['2', '3']);
 });
 
-test('unhold and attach ring the bell of a sleeping owner', async (t) => {
+test("unhold() and attach() wake the mailbox's sleeping actor", async (t) => {
   const { space, buffers, mailbox } = pair();
   mailbox.hold(1);
   for (const act of [() => mailbox.unhold(1), () => mailbox.attach(buffers)]) {
@@ -126,7 +131,7 @@ test('frames for a dead incarnation never reach its successor (pitfall 41)', (t)
   t.is(mailbox.counters.stale, 0);
 });
 
-test('frames of a dead incarnation are dropped, and so are those it still writes (pitfall 41)', (t) => {
+test('frames from a dead incarnation are dropped, whether sent before or after its death (pitfall 41)', (t) => {
   const { space, buffers, mailbox } = pair();
   const writer = new LinkWriter(space, buffers, undefined, 1);
   writer.send('bulk', 1, Buffer.from('before'));
@@ -138,7 +143,7 @@ test('frames of a dead incarnation are dropped, and so are those it still writes
   t.is(mailbox.counters.stale, 3);
 });
 
-test('a routed frame whose bytes were changed is dropped, counted and settled', (t) => {
+test('a corrupted routed frame is dropped, counted as corrupt, and no longer counted as in flight', (t) => {
   const { writer, mailbox, supervisor, onward } = detour();
   writer.memory.setRouted(true);
   for (const body of ['good', 'bad', 'good']) writer.send('bulk', 1, Buffer.from(body));
@@ -153,7 +158,7 @@ test('a routed frame whose bytes were changed is dropped, counted and settled', 
   t.is(writer.memory.routedInFlight, 0);
 });
 
-test('a stale frame settles its detour all the same', (t) => {
+test('a routed frame that is dropped as stale no longer counts as in flight', (t) => {
   const { space, writer, mailbox, supervisor, onward } = detour();
   writer.memory.setRouted(true);
   writer.send('bulk', 1, Buffer.from('a'));

@@ -1,4 +1,8 @@
-// Threads are the subject here: messages between actors of different threads.
+/**
+ * Tests `ask` (request and response) and `tell` (one-way message) between actors in different
+ * threads. Messages travel through ring buffers in shared memory. An incarnation is one life of an
+ * actor between restarts.
+ */
 import test from 'ava';
 import type { Child } from '../../src/actor/supervisor/child.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
@@ -24,42 +28,48 @@ test.serial('an ask resolves to what the handler returns or resolves to', async 
   t.is(await supervisor.ask(ref, { kind: 'peers' }).then((peers) => peers.length), 0);
 });
 
-test.serial('any value that can be cloned arrives as it was', async (t) => {
-  const { supervisor, ref } = await one();
-  await using _supervisor = supervisor;
-  const values = [
-    undefined,
-    null,
-    -0,
-    2n ** 70n,
-    'snow ☃ \ud800',
-    new Date(5),
-    new Map<unknown, unknown>([[new Set([1]), { deep: [new Error('why')] }]]),
-    new Float64Array([1.5, -2]),
-    Buffer.from('bytes'),
-  ];
+test.serial(
+  'cloneable values such as bigints, dates, maps and typed arrays survive a round trip unchanged',
+  async (t) => {
+    const { supervisor, ref } = await one();
+    await using _supervisor = supervisor;
+    const values = [
+      undefined,
+      null,
+      -0,
+      2n ** 70n,
+      'snow ☃ \ud800',
+      new Date(5),
+      new Map<unknown, unknown>([[new Set([1]), { deep: [new Error('why')] }]]),
+      new Float64Array([1.5, -2]),
+      Buffer.from('bytes'),
+    ];
 
-  for (const value of values) {
-    const expected: unknown = structuredClone(value);
-    const echoed: unknown = await supervisor.ask(ref, { kind: 'echo', value });
-    t.deepEqual(Buffer.isBuffer(value) ? new Uint8Array(echoed as Buffer) : echoed, expected);
-  }
-});
-
-test.serial('a value that was received is a copy: it does not change with the ring', async (t) => {
-  const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 12 } });
-  await using _supervisor = supervisor;
-
-  const kept = await supervisor.ask(ref, { kind: 'echo', value: new Uint8Array(512).fill(1) });
-  for (let fill = 2; fill < 20; fill += 1) {
-    await supervisor.ask(ref, { kind: 'echo', value: new Uint8Array(512).fill(fill) });
-  }
-
-  t.deepEqual(kept, new Uint8Array(512).fill(1));
-});
+    for (const value of values) {
+      const expected: unknown = structuredClone(value);
+      const echoed: unknown = await supervisor.ask(ref, { kind: 'echo', value });
+      t.deepEqual(Buffer.isBuffer(value) ? new Uint8Array(echoed as Buffer) : echoed, expected);
+    }
+  },
+);
 
 test.serial(
-  'what the handler throws rejects the ask with code and details, and the actor lives on',
+  'a received value is a copy that later messages in the ring buffer do not overwrite',
+  async (t) => {
+    const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 12 } });
+    await using _supervisor = supervisor;
+
+    const kept = await supervisor.ask(ref, { kind: 'echo', value: new Uint8Array(512).fill(1) });
+    for (let fill = 2; fill < 20; fill += 1) {
+      await supervisor.ask(ref, { kind: 'echo', value: new Uint8Array(512).fill(fill) });
+    }
+
+    t.deepEqual(kept, new Uint8Array(512).fill(1));
+  },
+);
+
+test.serial(
+  'an error thrown by a handler rejects the ask with its code and details, and the actor keeps running',
   async (t) => {
     const { supervisor, ref } = await one();
     await using _supervisor = supervisor;
@@ -91,7 +101,7 @@ test.serial('a message sent with tell is processed without a response', async (t
   t.is(await supervisor.ask(ref, { kind: 'read' }), 7, 'in the order in which they were sent');
 });
 
-test.serial('an error that no caller is waiting for terminates the actor', async (t) => {
+test.serial('an error thrown while handling a tell terminates the actor', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
   const death = deathOf(supervisor, 'a');
@@ -113,7 +123,7 @@ test.serial('a message-based actor drops and counts a frame that is not a messag
   t.is((await child.counters()).messenger.unhandled, 1);
 });
 
-test.serial('a handler knows who sent the message, and can send one back', async (t) => {
+test.serial('a handler can see who sent the message, and can send a message back', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
   const told = new Promise<unknown>((resolve) => {
@@ -131,22 +141,25 @@ test.serial('a handler knows who sent the message, and can send one back', async
   t.deepEqual(await told, { message: { kind: 'hello' }, sender: ref.actor, isAsked: false });
 });
 
-test.serial('actors ask each other', async (t) => {
-  const { supervisor, ref } = await one();
-  await using _supervisor = supervisor;
-  const b = await supervisor.start({ id: 'b', worker });
-  const peer = b.actor;
+test.serial(
+  'one actor can ask another only while they are connected, and gets RAFT_UNKNOWN_NODE otherwise',
+  async (t) => {
+    const { supervisor, ref } = await one();
+    await using _supervisor = supervisor;
+    const b = await supervisor.start({ id: 'b', worker });
+    const peer = b.actor;
 
-  await t.throwsAsync(supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'incarnation' }), {
-    code: 'RAFT_UNKNOWN_NODE',
-  });
-  await supervisor.connect('a', 'b');
-  t.is(await supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'incarnation' }), 1);
-  await supervisor.disconnect('a', 'b');
-  await t.throwsAsync(supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'incarnation' }), {
-    code: 'RAFT_UNKNOWN_NODE',
-  });
-});
+    await t.throwsAsync(supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'incarnation' }), {
+      code: 'RAFT_UNKNOWN_NODE',
+    });
+    await supervisor.connect('a', 'b');
+    t.is(await supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'incarnation' }), 1);
+    await supervisor.disconnect('a', 'b');
+    await t.throwsAsync(supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'incarnation' }), {
+      code: 'RAFT_UNKNOWN_NODE',
+    });
+  },
+);
 
 test.serial('an ask rejects after its timeout, and a late response is ignored', async (t) => {
   const { supervisor, ref } = await one();
@@ -214,7 +227,7 @@ test.serial('an ask rejects immediately when the actor is down or dies', async (
 });
 
 test.serial(
-  'the death of an actor settles what its peers in other threads asked of it @slow',
+  'when an actor crashes, a pending ask from a peer in another thread rejects with RAFT_NODE_DOWN @slow',
   async (t) => {
     const { supervisor, ref } = await one();
     await using _supervisor = supervisor;
@@ -222,7 +235,7 @@ test.serial(
     await supervisor.connect('a', 'b');
 
     const asked = supervisor.ask(ref, { kind: 'askPeer', peer: b.actor, ask: 'never' });
-    // Asked of a after that, so that a has asked b before b dies.
+    // This round trip to a ensures that a has sent its request to b before b crashes.
     await supervisor.ask(ref, { kind: 'read' });
     await supervisor.crash('b');
 
@@ -251,7 +264,7 @@ test.serial(
     const b = await supervisor.start({ id: 'b', worker });
     const [peer, refB] = [b.actor, obligingRef(b.actor)];
     await supervisor.connect('a', 'b');
-    // The first question of each incarnation has the same correlation id.
+    // The first request of each incarnation has the same correlation id.
     supervisor.ask(ref, { kind: 'askPeer', peer, ask: 'gate' }).catch(() => undefined);
     await until(async () => (await b.counters()).mailbox.frames === 1);
     const ready = eventOf(supervisor, 'ready', 'a');
@@ -267,7 +280,7 @@ test.serial(
     await until(async () => (await b.counters()).mailbox.frames === 2);
     await supervisor.ask(refB, { kind: 'open' });
     await supervisor.ask(refB, { kind: 'read' });
-    // Told by way of the same ring: it arrives behind the answer, were there one.
+    // This message uses the same ring buffer, so it arrives after any stale response.
     const message = { kind: 'add', by: 7 };
     await supervisor.ask(refB, { kind: 'tellPeer', peer: ref.actor, message });
     await until(async () => (await supervisor.ask(ref, { kind: 'read' })) === 7);
@@ -297,7 +310,7 @@ test.serial(
 );
 
 test.serial(
-  'a message that no ring can hold is an error, and so is one that cannot be cloned',
+  'tell and ask reject a message that is larger than the ring buffer allows or cannot be cloned',
   async (t) => {
     const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 12 } });
     await using _supervisor = supervisor;
@@ -325,7 +338,7 @@ test.serial(
     const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 14 } });
     await using _supervisor = supervisor;
 
-    // The questions are small; all answers together are many times the ring.
+    // The requests are small, but the responses together are many times the ring buffer's size.
     const numbers = Array.from({ length: 40 }, (_, number) => number);
     const order: (number | undefined)[] = [];
     const asks = numbers.map(async (number) => {
@@ -352,7 +365,7 @@ test.serial('an ask rejects if its response is too large to send back @slow', as
 });
 
 test.serial(
-  'what was asked when the supervisor is disposed rejects, and so does what comes',
+  'after the supervisor is disposed, pending and later messages fail with RAFT_STOPPED',
   async (t) => {
     const { supervisor, ref } = await one();
 

@@ -29,7 +29,7 @@ test('work that arrives within 0.1 ms is found, and later work is not waited for
   t.true(tookMs < 0.13, `${tookMs}`);
 });
 
-test('a thread keeps polling if one wait in four is in vain', (t) => {
+test('a thread keeps polling if only one poll in four finds no work', (t) => {
   const wait = waiter();
 
   const found = Array.from({ length: 1_000 }, (_, at) => wait(at % 4 === 0 ? 1 : 0.05).isFound);
@@ -37,7 +37,7 @@ test('a thread keeps polling if one wait in four is in vain', (t) => {
   t.is(found.filter(Boolean).length, 750);
 });
 
-test('a thread whose polls are in vain polls in only one of 257 waits', (t) => {
+test('a thread whose polls never find work backs off to polling in one of every 257 waits', (t) => {
   const wait = waiter();
   for (let count = 0; count < 2_000; count += 1) wait(1);
 

@@ -1,13 +1,14 @@
 /**
- * Generated programs for actors: random messages between a supervisor, its children and a guest,
- * with crashes, restarts, full mailboxes and large messages, checked against `programs/model.ts`.
+ * Tests actors with randomly generated programs, in which a supervisor, its children and a guest
+ * exchange messages amid crashes, restarts, full mailboxes and oversized messages. Every result is
+ * checked against the model in `programs/model.ts`.
  */
 import { seedsOf } from '../support/seeds.js';
 import { sized, times } from '../support/soak.js';
 import { runProgram } from './programs/program.js';
 
 sized(
-  'generated programs for actors in one thread have only the results of the model',
+  'random programs for actors in one thread produce only results that the model allows',
   async (t) => {
     const seen = new Set<string>();
     for (const seed of seedsOf('generated actors', { quick: 2, full: 2_000 })) {
@@ -34,7 +35,7 @@ sized(
 for (const placement of ['hosted', 'threads'] as const) {
   const where = placement === 'hosted' ? 'that share a worker' : 'with a worker each';
   sized(
-    `generated programs for actors ${where} have only the results of the model @slow`,
+    `random programs for actors ${where} produce only results that the model allows @slow`,
     async (t) => {
       for (const seed of seedsOf('generated actors', { quick: 2, full: 200 })) {
         await t.notThrowsAsync(runProgram(seed, placement, times(10, 20)));

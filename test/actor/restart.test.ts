@@ -1,3 +1,7 @@
+/**
+ * Tests the supervisor's restart rules, which follow Erlang/OTP: which children are restarted, the
+ * backoff between restarts, and the intensity (the number of restarts allowed per period).
+ */
 import test from 'ava';
 import { isRestarted, restartAfterMs } from '../../src/actor/supervisor/children.js';
 import type { RestartLimits } from '../../src/actor/supervisor/supervisor-options.js';
@@ -31,13 +35,13 @@ for (const [deaths, expectedMs] of [
   [3, 50],
   [4, undefined],
 ] as const) {
-  const title = expectedMs === undefined ? 'is one too many (OTP)' : `waits ${expectedMs} ms`;
-  test(`death ${deaths} in a row ${title}`, (t) => {
+  const title = expectedMs === undefined ? 'stays down (OTP)' : `restarts in ${expectedMs} ms`;
+  test(`a child with ${deaths} recent crashes ${title}`, (t) => {
     t.is(restartAfterMs(deaths, limits), expectedMs);
   });
 }
 
-test('an intensity of 0 never restarts after a death that counts', (t) => {
+test('with an intensity of 0, a child is not restarted once one crash has been counted', (t) => {
   t.is(restartAfterMs(0, { ...limits, intensity: 0 }), 10);
   t.is(restartAfterMs(1, { ...limits, intensity: 0 }), undefined);
 });

@@ -1,3 +1,7 @@
+/**
+ * Tests `RingWriter` and `RingReader`, the single-producer, single-consumer ring buffer in shared
+ * memory that carries frames (messages) between actors.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
@@ -14,7 +18,7 @@ interface Ring {
   readonly layout: RingLayout;
 }
 
-/** A ring whose positions start where they would be after so many bytes. */
+/** Creates a ring buffer whose head and tail start at byte position `start`. */
 function ring(capacity: number, start = 0): Ring {
   const shared = new SharedArrayBuffer(dataStart + capacity);
   const memory = { bytes: Buffer.from(shared), words: new Int32Array(shared), reach: () => {} };
@@ -29,7 +33,7 @@ function ring(capacity: number, start = 0): Ring {
   };
 }
 
-/** Writes a frame of so many bytes, all of them `fill` behind the length; false when full. */
+/** Writes a frame of `byteLength` bytes filled with `fill`. Returns false if the ring is full. */
 function push({ writer }: Ring, byteLength: number, fill: number): boolean {
   const at = writer.reserve(byteLength);
   if (at < 0) return false;
@@ -98,7 +102,7 @@ test('a full ring buffer rejects frames, and accepts them again once space is re
   t.false(push(subject, 32, 10));
 });
 
-test('release says whether there was anything to give back', (t) => {
+test('release() returns true only if frames were read since the last release', (t) => {
   const subject = ring(256);
   push(subject, 32, 1);
 
@@ -108,7 +112,7 @@ test('release says whether there was anything to give back', (t) => {
   t.false(subject.reader.release());
 });
 
-test('a frame that does not fit before the end starts at the beginning', (t) => {
+test('a frame that does not fit before the end of the buffer wraps to the beginning', (t) => {
   const subject = ring(256);
   for (let fill = 0; fill < 5; fill += 1) push(subject, 40, fill);
   for (let fill = 0; fill < 5; fill += 1) pull(subject);
@@ -120,7 +124,7 @@ test('a frame that does not fit before the end starts at the beginning', (t) => 
   t.deepEqual(pull(subject), [80, 9]);
 });
 
-test('the largest frame fits an empty ring wherever its head stands', (t) => {
+test('the largest frame fits into an empty ring buffer at every head position', (t) => {
   for (let start = 0; start < 256; start += 8) {
     const subject = ring(256, start);
     t.true(push(subject, subject.writer.frameBytesMax, 7), `head at ${start}`);
@@ -128,7 +132,7 @@ test('the largest frame fits an empty ring wherever its head stands', (t) => {
   }
 });
 
-test('a writer that died before it published leaves nothing behind', (t) => {
+test('a frame that a dead writer reserved but never published is invisible, and a new writer can continue', (t) => {
   const subject = ring(256);
   push(subject, 200, 1);
   pull(subject);
@@ -142,7 +146,7 @@ test('a writer that died before it published leaves nothing behind', (t) => {
   t.deepEqual(pull(successor), [100, 2]);
 });
 
-test('a reader that died before it released leaves its frames to the next one', (t) => {
+test('frames that a dead reader read but did not release are delivered to the next reader', (t) => {
   const subject = ring(256);
   push(subject, 32, 1);
   push(subject, 32, 2);
@@ -154,7 +158,7 @@ test('a reader that died before it released leaves its frames to the next one', 
   t.deepEqual(pull(successor), [32, 2]);
 });
 
-test('a ring that is emptied stays in the first 128 KiB and a frame of them, one that is not goes on', (t) => {
+test('a ring buffer that is regularly emptied reuses its first 128 KiB, while one with a backlog uses all its space', (t) => {
   const capacity = 2 ** 20;
   const subject = ring(capacity);
   const size = 24_000;
@@ -175,7 +179,7 @@ test('a ring that is emptied stays in the first 128 KiB and a frame of them, one
   t.true(reached.behind > capacity - 2 * size, `${reached.behind}`);
 });
 
-soak('an empty ring takes its largest frame wherever it stands', (t) => {
+soak('an empty 512 KiB ring buffer accepts its largest frame at any start position', (t) => {
   for (let start = 0; start < 2 ** 19; start += 2 ** 14) {
     const subject = ring(2 ** 19, start);
     t.true(push(subject, subject.writer.frameBytesMax, 7), `at ${start}`);
@@ -184,7 +188,7 @@ soak('an empty ring takes its largest frame wherever it stands', (t) => {
 });
 
 soak(
-  'frames around the position where an emptied ring begins anew come out whole and in order',
+  'frames arrive intact and in order around the 128 KiB position where an empty ring buffer wraps early',
   (t) => {
     const step = fc.record({
       size: fc.integer({ min: 8, max: 60_000 }),

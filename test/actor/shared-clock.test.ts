@@ -1,16 +1,19 @@
+/**
+ * Tests `SharedClock`, a clock in shared memory that can be slowed down for all threads together.
+ */
 import test from 'ava';
 import { allocateClock, SharedClock } from '../../src/actor/shared-clock.js';
 import { systemClock } from '../../src/base/time/clock.js';
 
-/** So slow that it stands still for as long as a test runs. */
+/** A slowdown factor so large that the clock effectively stops during a test. */
 const almostStill = 1e9;
 
-/** Resolves when the machine's clock has moved on. */
+/** Resolves after `delayMs` of real time. */
 function passMs(delayMs: number): Promise<void> {
   return new Promise((resolve) => systemClock.setTimer(delayMs, resolve));
 }
 
-test('the clock is that of the machine until somebody slows it down', (t) => {
+test('the clock follows the system clock until it is slowed down', (t) => {
   const clock = new SharedClock(allocateClock());
 
   const before = systemClock.nowMs();
@@ -20,7 +23,7 @@ test('the clock is that of the machine until somebody slows it down', (t) => {
   t.is(clock.slowness, 1);
 });
 
-test('a change of the pace is seen in every view, and the time never jumps', async (t) => {
+test('slowDown() affects every instance that shares the memory, and the time never jumps', async (t) => {
   const memory = allocateClock();
   const [own, other] = [new SharedClock(memory), new SharedClock(memory)];
 
@@ -39,7 +42,7 @@ test('a change of the pace is seen in every view, and the time never jumps', asy
   t.true(after < systemClock.nowMs());
 });
 
-test('a timer waits by this clock, whatever becomes of the pace', async (t) => {
+test('a timer does not fire while the clock is slowed down, and fires once it speeds up again', async (t) => {
   const clock = new SharedClock(allocateClock());
   clock.slowDown(almostStill);
   let hasFired = false;

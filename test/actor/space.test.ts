@@ -1,4 +1,7 @@
-/** What an actor leaves behind in the shared words when its thread is killed. */
+/**
+ * Tests that `Space`, the shared memory that holds the actors' status, stays consistent when a
+ * thread is killed in the middle of an update.
+ */
 import test from 'ava';
 import { allocateSpace, Space } from '../../src/actor/space.js';
 

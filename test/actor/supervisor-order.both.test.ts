@@ -1,4 +1,7 @@
-// Threads are the subject here: strategies, order, links and deaths of several actors.
+/**
+ * Tests a supervisor with several children: start and stop order, links between actors, monitors,
+ * and the one-for-all strategy, which restarts all children when one of them dies.
+ */
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
@@ -16,7 +19,7 @@ function spec(id: string, more: Partial<ChildSpec> = {}, data: ObligingData = {}
 }
 
 test.serial(
-  'one-for-all stops the siblings in reverse and starts all in order @slow',
+  'after a crash, one-for-all stops the siblings in reverse order and restarts the children in start order @slow',
   async (t) => {
     await using supervisor = supervise({ strategy: 'one-for-all' });
     await supervisor.startAll([
@@ -54,7 +57,7 @@ test.serial(
   },
 );
 
-soak('one-for-all gives the group up when it dies too often', async (t) => {
+soak('one-for-all leaves all children down once the restart limit is exceeded', async (t) => {
   await using supervisor = supervise({ strategy: 'one-for-all', intensity: 1, periodMs: 60_000 });
   const [a] = await supervisor.startAll([spec('a'), spec('b')]);
   const gaveUp = eventOf(supervisor, 'gave-up');
@@ -72,7 +75,7 @@ soak('one-for-all gives the group up when it dies too often', async (t) => {
   );
 });
 
-soak('one-for-all goes on until all siblings live again', async (t) => {
+soak('one-for-all restarts the group again if a sibling fails to restart', async (t) => {
   await using supervisor = supervise({ strategy: 'one-for-all' });
   let incarnations = 0;
   const data = (): ObligingData => {
@@ -92,7 +95,7 @@ soak('one-for-all goes on until all siblings live again', async (t) => {
   );
 });
 
-soak('startAll stops what it started, in reverse, when one cannot start', async (t) => {
+soak('if one child fails to start, startAll() stops the others in reverse order', async (t) => {
   await using supervisor = supervise();
   const events = recorded(supervisor);
 
@@ -102,7 +105,7 @@ soak('startAll stops what it started, in reverse, when one cannot start', async 
   t.deepEqual(events.slice(-3), ['down c', 'down b', 'down a']);
 });
 
-test.serial('a stop lets the actor close, and does not restart it', async (t) => {
+test.serial("stop() runs the actor's close() and does not restart it", async (t) => {
   const closes = new SharedArrayBuffer(16);
   await using supervisor = supervise();
   await supervisor.start(spec('a', {}, { closes, name: 5 }));
@@ -126,7 +129,7 @@ soak('an actor that does not close is terminated after its shutdown timeout', as
   t.is((await death).error?.code, 'RAFT_TIMEOUT');
 });
 
-soak('links survive a restart, at both ends', async (t) => {
+soak('two actors stay linked after both are restarted', async (t) => {
   await using supervisor = supervise();
   const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
   if (!a || !b) return t.fail();
@@ -154,30 +157,33 @@ soak('actors can be connected before they are started', async (t) => {
   t.is(await supervisor.ask(obligingRef(a), { kind: 'askPeer', peer: b, ask: 'incarnation' }), 1);
 });
 
-soak('links that come during the start are announced to the behavior', async (t) => {
-  await using supervisor = supervise();
-  const [a, before] = [supervisor.allocateActor(), supervisor.allocateActor()];
-  await supervisor.connect(a, before);
-  const startGate = new SharedArrayBuffer(4);
-  const started = eventOf(supervisor, 'started', 'a');
-  const starting = supervisor.start(spec('a', { actor: a }, { startGate }));
-  await started;
-  const during = supervisor.allocateActor();
-  // Resolves when the actor has opened its ends: its start waits meanwhile.
-  await supervisor.connect(a, during);
-  const gate = new Int32Array(startGate);
-  Atomics.store(gate, 0, 1);
-  Atomics.notify(gate, 0);
-  await starting;
-  const after = supervisor.allocateActor();
-  await supervisor.connect(a, after);
+soak(
+  "linkAttached reports links created during and after an actor's startup, but not earlier ones",
+  async (t) => {
+    await using supervisor = supervise();
+    const [a, before] = [supervisor.allocateActor(), supervisor.allocateActor()];
+    await supervisor.connect(a, before);
+    const startGate = new SharedArrayBuffer(4);
+    const started = eventOf(supervisor, 'started', 'a');
+    const starting = supervisor.start(spec('a', { actor: a }, { startGate }));
+    await started;
+    const during = supervisor.allocateActor();
+    // Resolves once the actor has opened the link, while its startup is still blocked.
+    await supervisor.connect(a, during);
+    const gate = new Int32Array(startGate);
+    Atomics.store(gate, 0, 1);
+    Atomics.notify(gate, 0);
+    await starting;
+    const after = supervisor.allocateActor();
+    await supervisor.connect(a, after);
 
-  const ref = obligingRef(a);
-  t.deepEqual(await supervisor.ask(ref, { kind: 'attached' }), [during, after]);
-  t.deepEqual(await supervisor.ask(ref, { kind: 'peers' }), [before, during, after]);
-});
+    const ref = obligingRef(a);
+    t.deepEqual(await supervisor.ask(ref, { kind: 'attached' }), [during, after]);
+    t.deepEqual(await supervisor.ask(ref, { kind: 'peers' }), [before, during, after]);
+  },
+);
 
-soak('an actor sees the deaths of its peers', async (t) => {
+soak('an actor that monitors a peer is notified of each of its deaths', async (t) => {
   await using supervisor = supervise();
   const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
   if (!a || !b) return t.fail();
@@ -194,7 +200,7 @@ soak('an actor sees the deaths of its peers', async (t) => {
   t.deepEqual(await supervisor.ask(ref, { kind: 'downs' }), [1, 2]);
 });
 
-test.serial('monitors end when they are disposed @slow', async (t) => {
+test.serial('a disposed monitor receives no more notifications @slow', async (t) => {
   await using supervisor = supervise();
   await supervisor.start(spec('a'));
   let deaths = 0;
@@ -208,7 +214,7 @@ test.serial('monitors end when they are disposed @slow', async (t) => {
   t.is(deaths, 1);
 });
 
-test.serial('ids are not endless', async (t) => {
+test.serial('allocating more than actorsMax actors fails with RAFT_OVERLOADED', async (t) => {
   await using supervisor = supervise({ actorsMax: 3 });
   supervisor.allocateActor();
   supervisor.allocateActor();
@@ -255,23 +261,30 @@ soak('dispose cancels both a start in progress and a pending restart', async (t)
   );
 });
 
-test.serial('links, children and what nobody routed are counted', async (t) => {
-  await using supervisor = supervise();
-  const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
-  if (!a || !b) return t.fail();
-  await supervisor.connect('a', 'b');
-  supervisor.linkMemory('a', 'b')?.setRouted(true);
+test.serial(
+  'counters() reports the links, the children, and routed frames that nothing forwarded',
+  async (t) => {
+    await using supervisor = supervise();
+    const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
+    if (!a || !b) return t.fail();
+    await supervisor.connect('a', 'b');
+    supervisor.linkMemory('a', 'b')?.setRouted(true);
 
-  const message = { kind: 'add', by: 1 };
-  t.true(await supervisor.ask(obligingRef(a.actor), { kind: 'tellPeer', peer: b.actor, message }));
-  await until(() => supervisor.counters().unrouted === 1);
+    const message = { kind: 'add', by: 1 };
+    t.true(
+      await supervisor.ask(obligingRef(a.actor), { kind: 'tellPeer', peer: b.actor, message }),
+    );
+    await until(() => supervisor.counters().unrouted === 1);
 
-  const counters = supervisor.counters();
-  t.deepEqual(
-    counters.links.find(({ source, destination }) => source === a.actor && destination === b.actor),
-    { source: 1, destination: 2, isRouted: true, sent: 1, refusedFull: 0, routedInFlight: 0 },
-  );
-  t.deepEqual(counters.children[1], { id: 'b', actor: 2, incarnation: 1, state: 'ready' });
-  t.is((await a.counters()).mailbox.frames, 1);
-  t.is(counters.own.messenger.unhandled, 0);
-});
+    const counters = supervisor.counters();
+    t.deepEqual(
+      counters.links.find(
+        ({ source, destination }) => source === a.actor && destination === b.actor,
+      ),
+      { source: 1, destination: 2, isRouted: true, sent: 1, refusedFull: 0, routedInFlight: 0 },
+    );
+    t.deepEqual(counters.children[1], { id: 'b', actor: 2, incarnation: 1, state: 'ready' });
+    t.is((await a.counters()).mailbox.frames, 1);
+    t.is(counters.own.messenger.unhandled, 0);
+  },
+);

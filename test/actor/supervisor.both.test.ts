@@ -1,4 +1,7 @@
-// Threads are the subject here: how they are started, watched, hurt and ended.
+/**
+ * Tests how `Supervisor` starts, monitors, pauses, crashes and restarts actors in worker threads.
+ * As in Erlang/OTP, `intensity` is the number of restarts allowed within `periodMs`.
+ */
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
@@ -17,7 +20,7 @@ function spec(id: string, more: Partial<ChildSpec> = {}, data: ObligingData = {}
   return { id, worker, data, ...more };
 }
 
-test.serial('a start resolves when the actor is ready', async (t) => {
+test.serial('start() resolves once the actor is ready', async (t) => {
   await using supervisor = supervise();
   const events = recorded(supervisor);
 
@@ -43,7 +46,7 @@ const failures: readonly [
     ({ code }) => code === 'ERR_MODULE_NOT_FOUND',
   ],
   [
-    'its address is no file',
+    'its URL is not a file URL',
     { worker: new URL('https://localhost/worker.js') },
     {},
     ({ code }) => code === 'ERR_UNSUPPORTED_ESM_URL_SCHEME',
@@ -66,7 +69,7 @@ const failures: readonly [
 
 for (const [why, more, data, isExpected] of failures) {
   test.serial(
-    `a worker that cannot start because ${why} rejects the start, once @slow`,
+    `start() rejects with RAFT_WORKER_FAILED and does not retry a worker if ${why} @slow`,
     async (t) => {
       await using supervisor = supervise();
       const events = recorded(supervisor);
@@ -87,19 +90,22 @@ for (const [why, more, data, isExpected] of failures) {
   );
 }
 
-test.serial('a crash during the start rejects it', async (t) => {
-  await using supervisor = supervise();
+test.serial(
+  'crashing an actor during startup makes start() reject with RAFT_WORKER_FAILED',
+  async (t) => {
+    await using supervisor = supervise();
 
-  const starting = supervisor.start(spec('a'));
-  const rejected = t.throwsAsync(starting, {
-    code: 'RAFT_WORKER_FAILED',
-    message: "The actor 'a' failed to start: Its worker thread stopped before it was ready.",
-  });
-  await supervisor.crash('a');
+    const starting = supervisor.start(spec('a'));
+    const rejected = t.throwsAsync(starting, {
+      code: 'RAFT_WORKER_FAILED',
+      message: "The actor 'a' failed to start: Its worker thread stopped before it was ready.",
+    });
+    await supervisor.crash('a');
 
-  await rejected;
-  t.deepEqual(supervisor.children, []);
-});
+    await rejected;
+    t.deepEqual(supervisor.children, []);
+  },
+);
 
 test.serial('a duplicate name is rejected, and every method rejects an unknown name', async (t) => {
   await using supervisor = supervise();
@@ -152,12 +158,15 @@ for (const [option, more] of [
   });
 }
 
-test.serial('one actor id is for one child', async (t) => {
-  await using supervisor = supervise();
-  const { actor } = await supervisor.start(spec('a'));
+test.serial(
+  'starting a second child with the same actor id fails with RAFT_INVALID_OPTION',
+  async (t) => {
+    await using supervisor = supervise();
+    const { actor } = await supervisor.start(spec('a'));
 
-  await t.throwsAsync(supervisor.start(spec('b', { actor })), { code: 'RAFT_INVALID_OPTION' });
-});
+    await t.throwsAsync(supervisor.start(spec('b', { actor })), { code: 'RAFT_INVALID_OPTION' });
+  },
+);
 
 test.serial('only the supervisor is notified of an unannounced crash @slow', async (t) => {
   await using supervisor = supervise();
@@ -176,7 +185,7 @@ test.serial('only the supervisor is notified of an unannounced crash @slow', asy
   t.deepEqual(await supervisor.ask(watcher, { kind: 'downs' }), [2]);
 });
 
-test.serial('a listener is a function', async (t) => {
+test.serial('subscribe() and monitor() reject a listener that is not a function', async (t) => {
   await using supervisor = supervise();
   const { actor } = await supervisor.start(spec('a'));
   const missing = undefined as never;
@@ -185,30 +194,38 @@ test.serial('a listener is a function', async (t) => {
   t.throws(() => supervisor.monitor(actor, missing), { code: 'RAFT_INVALID_OPTION' });
 });
 
-test.serial('an actor is connected to others that exist, by rings that can be', async (t) => {
-  await using supervisor = supervise();
-  const a = supervisor.allocateActor();
-  const b = supervisor.allocateActor();
+test.serial(
+  'connect() rejects linking an actor to itself, an invalid ring buffer size and an unknown actor',
+  async (t) => {
+    await using supervisor = supervise();
+    const a = supervisor.allocateActor();
+    const b = supervisor.allocateActor();
 
-  await t.throwsAsync(supervisor.connect(a, a), { code: 'RAFT_INVALID_OPTION' });
-  await t.throwsAsync(supervisor.connect(a, b, { bulkBytes: 3 }), { code: 'RAFT_INVALID_OPTION' });
-  await t.throwsAsync(supervisor.connect(a, 7), { code: 'RAFT_UNKNOWN_NODE' });
-  t.throws(() => supervisor.openPort([7]), { code: 'RAFT_UNKNOWN_NODE' });
-  t.is(supervisor.linkMemory(a, b), undefined);
-});
-
-test.serial('a restart during the first start waits for it', async (t) => {
-  await using supervisor = supervise();
-  const starting = supervisor.start(spec('a'));
-
-  const restarted = await supervisor.restart('a');
-
-  t.is(restarted, await starting);
-  t.is(restarted.incarnation, 1);
-});
+    await t.throwsAsync(supervisor.connect(a, a), { code: 'RAFT_INVALID_OPTION' });
+    await t.throwsAsync(supervisor.connect(a, b, { bulkBytes: 3 }), {
+      code: 'RAFT_INVALID_OPTION',
+    });
+    await t.throwsAsync(supervisor.connect(a, 7), { code: 'RAFT_UNKNOWN_NODE' });
+    t.throws(() => supervisor.openPort([7]), { code: 'RAFT_UNKNOWN_NODE' });
+    t.is(supervisor.linkMemory(a, b), undefined);
+  },
+);
 
 test.serial(
-  'a child that was prepared is down until its restart, and then like any other @slow',
+  'restart() during the first start waits for that start instead of starting a second incarnation',
+  async (t) => {
+    await using supervisor = supervise();
+    const starting = supervisor.start(spec('a'));
+
+    const restarted = await supervisor.restart('a');
+
+    t.is(restarted, await starting);
+    t.is(restarted.incarnation, 1);
+  },
+);
+
+test.serial(
+  'a child added with prepare() stays down until restart(), and is supervised normally afterwards @slow',
   async (t) => {
     await using supervisor = supervise();
     const events = recorded(supervisor);
@@ -241,36 +258,42 @@ test.serial('a crash terminates the thread at whatever instruction it is executi
   t.is(supervisor.child('a').state, 'down');
 });
 
-test.serial('a pause stops an actor, a resume lets it go on where it was', async (t) => {
-  await using supervisor = supervise();
-  const { actor } = await supervisor.start(spec('a'));
-  const ref = obligingRef(actor);
-  await supervisor.ask(ref, { kind: 'add', by: 1 });
+test.serial(
+  'a paused actor handles no messages or control calls, and continues with its state after resume()',
+  async (t) => {
+    await using supervisor = supervise();
+    const { actor } = await supervisor.start(spec('a'));
+    const ref = obligingRef(actor);
+    await supervisor.ask(ref, { kind: 'add', by: 1 });
 
-  await supervisor.pause('a');
-  const asked = supervisor.ask(ref, { kind: 'add', by: 1 });
-  const called = supervisor.child('a').call('incarnation', [], { timeoutMs: 5 });
-  await t.throwsAsync(called, { code: 'RAFT_TIMEOUT' }, 'not even the control plane is served');
-  t.is(supervisor.linkMemory(0, 'a')?.isExpressEmpty, false, 'nothing is read');
-  supervisor.resume('a');
+    await supervisor.pause('a');
+    const asked = supervisor.ask(ref, { kind: 'add', by: 1 });
+    const called = supervisor.child('a').call('incarnation', [], { timeoutMs: 5 });
+    await t.throwsAsync(called, { code: 'RAFT_TIMEOUT' }, 'not even the control plane is served');
+    t.is(supervisor.linkMemory(0, 'a')?.isExpressEmpty, false, 'nothing is read');
+    supervisor.resume('a');
 
-  t.is(await asked, 2);
-  t.is(supervisor.child('a').incarnation, 1);
-});
+    t.is(await asked, 2);
+    t.is(supervisor.child('a').incarnation, 1);
+  },
+);
 
-test.serial('a paused actor can be crashed, and its successor is not paused @slow', async (t) => {
-  await using supervisor = supervise();
-  const { actor } = await supervisor.start(spec('a'));
-  await supervisor.pause('a');
-  const ready = eventOf(supervisor, 'ready', 'a');
+test.serial(
+  'a paused actor can be crashed, and is not paused after its restart @slow',
+  async (t) => {
+    await using supervisor = supervise();
+    const { actor } = await supervisor.start(spec('a'));
+    await supervisor.pause('a');
+    const ready = eventOf(supervisor, 'ready', 'a');
 
-  await supervisor.crash('a');
-  await ready;
+    await supervisor.crash('a');
+    await ready;
 
-  t.is(await supervisor.ask(obligingRef(actor), { kind: 'incarnation' }), 2);
-});
+    t.is(await supervisor.ask(obligingRef(actor), { kind: 'incarnation' }), 2);
+  },
+);
 
-test.serial('a paused actor can be stopped in order', async (t) => {
+test.serial('stop() shuts a paused actor down cleanly and runs its close()', async (t) => {
   const closes = new SharedArrayBuffer(16);
   await using supervisor = supervise();
   await supervisor.start(spec('a', {}, { closes }));
@@ -353,7 +376,7 @@ test.serial(
   },
 );
 
-soak('crashes that were ordered do not count against the intensity', async (t) => {
+soak('crashes requested with crash() do not count toward the restart limit', async (t) => {
   await using supervisor = supervise({ intensity: 0, periodMs: 60_000 });
   await supervisor.start(spec('a'));
 
@@ -366,28 +389,31 @@ soak('crashes that were ordered do not count against the intensity', async (t) =
   t.is(supervisor.child('a').incarnation, 3);
 });
 
-soak('deaths older than the period count neither for giving up nor for the wait', async (t) => {
-  let passedMs = 0;
-  const clock: Clock = { ...systemClock, nowMs: () => passedMs };
-  const backoff = { initialMs: 1, factor: 3 };
-  await using supervisor = supervise({ clock, intensity: 1, periodMs: 1_000, backoff });
-  const waits: number[] = [];
-  supervisor.subscribe((event) => {
-    if (event.kind === 'restarting') waits.push(event.afterMs);
-  });
-  const { actor } = await supervisor.start(spec('a'));
+soak(
+  'crashes older than periodMs count toward neither the restart limit nor the backoff',
+  async (t) => {
+    let passedMs = 0;
+    const clock: Clock = { ...systemClock, nowMs: () => passedMs };
+    const backoff = { initialMs: 1, factor: 3 };
+    await using supervisor = supervise({ clock, intensity: 1, periodMs: 1_000, backoff });
+    const waits: number[] = [];
+    supervisor.subscribe((event) => {
+      if (event.kind === 'restarting') waits.push(event.afterMs);
+    });
+    const { actor } = await supervisor.start(spec('a'));
 
-  for (let death = 1; death <= 3; death += 1) {
-    const ready = eventOf(supervisor, 'ready', 'a');
-    supervisor.tell(obligingRef(actor), { kind: 'fail', message: 'again' });
-    await ready;
-    passedMs += 1_000;
-  }
+    for (let death = 1; death <= 3; death += 1) {
+      const ready = eventOf(supervisor, 'ready', 'a');
+      supervisor.tell(obligingRef(actor), { kind: 'fail', message: 'again' });
+      await ready;
+      passedMs += 1_000;
+    }
 
-  t.deepEqual(waits, [1, 1, 1]);
-});
+    t.deepEqual(waits, [1, 1, 1]);
+  },
+);
 
-test.serial('restarts wait longer and longer @slow', async (t) => {
+test.serial('the restart delay grows exponentially up to backoff.maxMs @slow', async (t) => {
   await using supervisor = supervise({ backoff: { initialMs: 1, factor: 3, maxMs: 5 } });
   const waits: number[] = [];
   supervisor.subscribe((event) => {
@@ -404,7 +430,7 @@ test.serial('restarts wait longer and longer @slow', async (t) => {
   t.deepEqual(waits, [1, 3, 5]);
 });
 
-soak('a restart that fails is a death like any other', async (t) => {
+soak('a restart that fails counts toward the restart limit', async (t) => {
   await using supervisor = supervise({ intensity: 2, periodMs: 60_000 });
   const events = recorded(supervisor);
   let incarnations = 0;
@@ -422,7 +448,7 @@ soak('a restart that fails is a death like any other', async (t) => {
   t.is(events.filter((event) => event === 'down a').length, 3);
 });
 
-test.serial('data that cannot be made are a death like any other', async (t) => {
+test.serial('a data() function that throws during a restart counts as a crash', async (t) => {
   await using supervisor = supervise({ intensity: 1, periodMs: 60_000 });
   let incarnations = 0;
   const data = (): ObligingData => {

@@ -1,4 +1,7 @@
-// Threads are the subject here: what one thread writes, another one reads.
+/**
+ * Tests links between actors in different threads under heavy load. Frames (messages) travel either
+ * directly or, when the link is routed, through the supervisor.
+ */
 import { openGuest } from '../../src/actor/guest.js';
 import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
 import type { Lane } from '../../src/actor/mailbox/link.js';
@@ -30,7 +33,7 @@ test.serial(
 );
 
 soak(
-  'a link that is switched to and fro under a flood keeps its order and loses nothing',
+  'a link that switches between direct and routed delivery during a flood loses and reorders nothing',
   async (t) => {
     await using supervisor = new Supervisor({ linkOptions: { bulkBytes: 2 ** 16 } });
     const [a, b] = await supervisor.startAll([
@@ -54,7 +57,8 @@ soak(
 
     for (let round = 1; round <= rounds; round += 1) {
       await a.call('flood', [{ peer: b.actor, frames: framesPerRound, bodyBytesMax: 256 }]);
-      // In the middle of the flood: the next one begins as this one ended.
+      // Switch in the middle of the flood. The next flood starts in the mode in which this one
+      // ended.
       memory?.setRouted(round % 2 === 1);
       t.true(await b.call('received', [round * framesPerRound]), `round ${round}`);
     }
@@ -65,7 +69,7 @@ soak(
   },
 );
 
-soak('no ring of the bell is lost in thousands of short exchanges', async (t) => {
+soak('no wakeup is lost in 10,000 ping-pong exchanges between two threads', async (t) => {
   await using supervisor = new Supervisor();
   const peer = await supervisor.start({ id: 'peer', worker });
   const rounds = 10_000;
@@ -81,7 +85,8 @@ soak('no ring of the bell is lost in thousands of short exchanges', async (t) =>
           const pongs = context.mailbox.drain(() => {
             round += 1;
             if (round === rounds) return resolve();
-            // The peer is on its way to sleep: meet it at another instruction each time.
+            // The peer is about to sleep. Vary the delay, so that the ping hits a different
+            // instruction.
             for (let spin = 0; spin < (round * 37) % 2_000; spin += 1) Math.sqrt(spin);
             ping();
           });
@@ -96,7 +101,7 @@ soak('no ring of the bell is lost in thousands of short exchanges', async (t) =>
 });
 
 soak(
-  'what is held on the way reaches no successor, and nobody from the dead (pitfall 41)',
+  'a routed frame is dropped as stale if its sender or receiver restarted while it was delayed (pitfall 41)',
   async (t) => {
     await using supervisor = new Supervisor({ backoff: { initialMs: 0 } });
     const [a, b] = await supervisor.startAll([
@@ -134,7 +139,7 @@ soak(
   },
 );
 
-/** Takes what is routed and keeps it. */
+/** Collects the routed frames instead of forwarding them. */
 function holdRouted(supervisor: Supervisor): { lane: Lane; bytes: Buffer }[] {
   const held: { lane: Lane; bytes: Buffer }[] = [];
   supervisor.onRouted = ({ lane, bytes, start, end }) => {

@@ -1,3 +1,6 @@
+/**
+ * Tests the argument handling of the `balsa` command: errors for invalid usage, help and version.
+ */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { benchmarks } from '../../benchmarks/catalogue.js';
@@ -9,7 +12,7 @@ const run = (args: readonly string[]): Promise<Ended> => inProcess(runCommandLin
 
 interface Refusal {
   readonly args: string;
-  /** The whole of standard error but for its newline. */
+  /** The expected error message, without the `balsa: ` prefix and the final newline. */
   readonly says: string | RegExp;
 }
 
@@ -166,7 +169,7 @@ for (const { args, says } of refused) {
   });
 }
 
-test('--version prints that of the package, and nothing else', async (t) => {
+test('--version prints only the package version', async (t) => {
   const manifest = await readFile(new URL('../../../package.json', import.meta.url), 'utf8');
 
   const ended = await balsa(['--version']);
@@ -180,7 +183,7 @@ const commands = [
 ];
 
 for (const command of commands) {
-  test(`balsa ${command} --help gives usage and examples`, async (t) => {
+  test(`balsa ${command} --help prints usage and examples`, async (t) => {
     const ended = await run([...command.split(' '), '--help'].filter((word) => word !== ''));
 
     t.is(ended.exitCode, 0);
@@ -194,13 +197,13 @@ for (const command of commands) {
   });
 }
 
-test('balsa help COMMAND is balsa COMMAND --help', async (t) => {
+test('balsa help COMMAND prints the same as balsa COMMAND --help', async (t) => {
   const [long, short] = await Promise.all([run(['help', 'run']), run(['run', '--help'])]);
 
   t.deepEqual(long, short);
 });
 
-test('the process itself exits with the exit code, and prints the reason to standard error @slow', async (t) => {
+test('a real balsa process exits with code 2 and prints the reason to stderr for an invalid option @slow', async (t) => {
   const ended = await balsa(['bench', '--nodes', '0']);
 
   t.is(ended.exitCode, 2);

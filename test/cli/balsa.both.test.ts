@@ -1,3 +1,4 @@
+/** Tests `lineWith()`, the helper in balsa.ts that waits for a line of a child process's output. */
 import { soak, test } from '../support/soak.js';
 import { lineWith, start } from './balsa.js';
 

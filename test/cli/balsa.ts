@@ -1,4 +1,7 @@
-/** Runs `balsa` as a user does: a process of its own, with what it printed and how it ended. */
+/**
+ * Runs the `balsa` command in a child process, as a user would, and collects its output and exit
+ * code.
+ */
 import { type ChildProcess, execFile } from 'node:child_process';
 import { on } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
@@ -24,24 +27,24 @@ export interface User {
 }
 
 export interface Preload {
-  /** Default: that of the tests. */
+  /** The user to run as. Default: the user of the tests. */
   readonly user?: User;
   /** A module of fixtures/ that the process loads first. Default: none. */
   readonly preload?: string;
   /** The program. Default: 'main', which is `balsa`. */
   readonly program?: 'main' | 'chistributed';
-  /** Default: that of the tests. */
+  /** The working directory. Default: that of the tests. */
   readonly cwd?: string;
-  /** What differs from the environment of the tests. Default: nothing. */
+  /** Environment variables to add or override. Default: none. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** The file that a program is: the one that users run. */
+/** Returns the path of the built program that users run. */
 export function pathOf(program: 'main' | 'chistributed'): string {
   return fileURLToPath(new URL(`../../../lib/src/cli/${program}.js`, import.meta.url));
 }
 
-/** The same program in modules, whose parts a fixture can change. */
+/** The unbundled build of the same program, whose modules a fixture can patch. */
 function modulesOf(program: 'main' | 'chistributed'): string {
   return fileURLToPath(new URL(`../../src/cli/${program}.js`, import.meta.url));
 }
@@ -57,7 +60,7 @@ export function start(
   const fixture = new URL(`fixtures/${preload}.js`, import.meta.url);
   const file =
     preload === undefined ? [pathOf(program)] : ['--import', fixture.href, modulesOf(program)];
-  // A process that hangs is ended, and its test fails for the exit code.
+  // A process that hangs is killed, so that its test fails on the exit code.
   const limits = { timeout: hangMs, killSignal: 'SIGKILL', maxBuffer: 2 ** 26 } as const;
   const around = { ...(cwd === undefined ? {} : { cwd }), env: { ...process.env, ...env } };
   const options = { ...limits, ...around, ...user };
@@ -70,8 +73,8 @@ export function start(
 }
 
 /**
- * Resolves to the next line that contains this; rejects when the stream ends without one.
- * Lines that come together count one by one, which `once` would not see to.
+ * Resolves to the next output line that contains the text, and rejects if the stream ends first.
+ * Unlike `once`, this also sees every line of a chunk that contains several.
  */
 export async function lineWith(
   running: Running,

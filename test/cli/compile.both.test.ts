@@ -1,4 +1,7 @@
-/** `balsa compile`, on a copy of the package: in the checkout it would change other tests. */
+/**
+ * Tests `balsa compile`, which saves V8 bytecode to speed up the start of nodes. The tests use a
+ * copy of the package, because bytecode in the checkout would affect other tests.
+ */
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -19,7 +22,7 @@ function bytecodeIn(folder: string): string[] {
   return filesIn(join(folder, 'lib')).filter((name) => name.endsWith('.bytecode'));
 }
 
-test('the build makes no bytecode; balsa compile makes one that V8 accepts', async (t) => {
+test('the built package contains no bytecode, and balsa compile writes a bytecode file that V8 accepts', async (t) => {
   const cwd = copyOfPackage(t);
   const nodeScript = JSON.stringify(builtFile('src/replica/node/node-script.js'));
   const program = `const { openScript } = await import(${nodeScript});
@@ -41,11 +44,14 @@ test('the build makes no bytecode; balsa compile makes one that V8 accepts', asy
   t.is(stdout, '[false,1]\n');
 });
 
-soak('balsa compile says why it has saved nothing, and that balsa works without it', async (t) => {
-  const cwd = copyOfPackage(t);
-  rmSync(join(cwd, 'lib/workers/replica-bundle.js'));
+soak(
+  'if balsa compile fails, it gives the reason and explains that balsa works without bytecode',
+  async (t) => {
+    const cwd = copyOfPackage(t);
+    rmSync(join(cwd, 'lib/workers/replica-bundle.js'));
 
-  await t.throwsAsync(run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile'), {
-    message: /RAFT_STORAGE_FAILED: Cannot save the bytecode.*ENOENT.*works without it/,
-  });
-});
+    await t.throwsAsync(run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile'), {
+      message: /RAFT_STORAGE_FAILED: Cannot save the bytecode.*ENOENT.*works without it/,
+    });
+  },
+);

@@ -1,9 +1,13 @@
+/**
+ * Tests `balsa explain`, which steps through a transcript: a scripted Raft scenario such as Figure
+ * 8 of the Raft paper.
+ */
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { balsaHere } from './in-process.js';
 
-test('each step of figure 8 shows its logs, with the terms of the paper', async (t) => {
+test("each step of figure-8 shows the nodes' logs with the same term numbers as the Raft paper", async (t) => {
   const { stdout, exitCode } = await balsaHere(['explain', 'figure-8']);
 
   const logs = stdout
@@ -79,7 +83,7 @@ test('a denied vote is shown with its reason, even when messages are hidden', as
   t.regex(stdout, /n3 rejected n1's vote request for term 3: n3 has already voted/);
 });
 
-test('the legend explains a configuration entry where there is one', async (t) => {
+test('the legend explains configuration entries only in transcripts that contain one', async (t) => {
   t.regex((await balsaHere(['explain', 'voter-replaced'])).stdout, /A c marks/);
   t.notRegex((await balsaHere(['explain', 'figure-8'])).stdout, /A c marks/);
 });

@@ -1,4 +1,4 @@
-/** No command waits for a FIFO that stands where a file should: it may never have a partner. */
+/** Tests that no command blocks on a FIFO in place of a file, whose other end might never open. */
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,7 @@
+/**
+ * Tests the help text of the `balsa` command, and its suggestions for mistyped commands and
+ * options.
+ */
 import test from 'ava';
 import { createProgram } from '../../src/cli/command-line.js';
 import { createOutput } from '../../src/cli/terminal/terminal.js';
@@ -68,7 +72,7 @@ const mistakes = {
 };
 
 for (const [line, message] of Object.entries(mistakes)) {
-  test(`"balsa ${line}" gets one line of advice`, async (t) => {
+  test(`"balsa ${line}" exits with code 2 and a one-line hint`, async (t) => {
     t.like(await balsaHere(line.split(' ')), { stderr: `balsa: ${message}\n`, exitCode: 2 });
   });
 }

@@ -1,10 +1,10 @@
-/** Runs a command line in this process: a hundred processes would take their time. */
+/** Runs a command line in the test's own process, which is much faster than spawning `balsa`. */
 import type { CommandContext } from '../../src/cli/command.js';
 import { runCommandLine } from '../../src/cli/command-line.js';
 import { createOutput } from '../../src/cli/terminal/terminal.js';
 import type { Ended } from './balsa.js';
 
-/** `balsa` with these words, and no standard input. */
+/** Runs `balsa` with these arguments and no standard input. */
 export function balsaHere(args: readonly string[]): Promise<Ended> {
   return inProcess(runCommandLine, args);
 }

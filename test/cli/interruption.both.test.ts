@@ -1,3 +1,4 @@
+/** Tests how the `balsa` command exits when it receives a signal or cannot write its output. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
@@ -6,7 +7,7 @@ import { soak, test } from '../support/soak.js';
 import { type Ended, lineWith, type Preload, pathOf, type Running, start } from './balsa.js';
 import { closedPlace } from './store/stores.js';
 
-/** Starts the demonstration and waits for a line of its story. */
+/** Runs `balsa start` and waits for the output line that contains this verb. */
 async function startedUntil(verb: string, preload: Preload = {}): Promise<Running> {
   const running = start(['start'], preload);
   await lineWith(running, `   ${verb} `);
@@ -25,17 +26,20 @@ const signals = [
 
 for (const [signal, exitCode, verb] of signals) {
   const register = signal === 'SIGINT' ? test.serial : soak;
-  register(`${signal} closes the cluster and ends with ${exitCode}, quietly @slow`, async (t) => {
-    const running = await startedUntil(verb);
+  register(
+    `${signal} closes the cluster and exits with code ${exitCode}, without an error message @slow`,
+    async (t) => {
+      const running = await startedUntil(verb);
 
-    running.process.kill(signal);
-    const ended = await running.ended;
+      running.process.kill(signal);
+      const ended = await running.ended;
 
-    t.is(ended.exitCode, exitCode);
-    t.is(ended.stderr, '');
-    t.false(ended.stdout.includes('No writes were lost'));
-    assertGone(t, running);
-  });
+      t.is(ended.exitCode, exitCode);
+      t.is(ended.stderr, '');
+      t.false(ended.stdout.includes('No writes were lost'));
+      assertGone(t, running);
+    },
+  );
 }
 
 const benchmarks = [
@@ -64,7 +68,7 @@ const onDisk = [
 ];
 
 for (const args of onDisk) {
-  soak(`SIGHUP leaves no temporary directory of balsa ${args[0]}`, async (t) => {
+  soak(`after SIGHUP, balsa ${args[0]} leaves no temporary directory behind`, async (t) => {
     const directory = directoryOf(t);
     const env = { TMPDIR: directory };
     const running = start(args, { preload: 'tells-of-leaders', env });
@@ -79,7 +83,7 @@ for (const args of onDisk) {
   });
 }
 
-soak('a second signal does not wait for the cluster to close', async (t) => {
+soak('a second signal exits without waiting for the cluster to close', async (t) => {
   const running = await startedUntil('elected', { preload: 'never-closes' });
 
   running.process.kill('SIGINT');
@@ -87,12 +91,12 @@ soak('a second signal does not wait for the cluster to close', async (t) => {
   running.process.kill('SIGTERM');
   const ended = await running.ended;
 
-  // The exit code is that of the second one: the first one was still at work.
+  // The second signal determines the exit code, because the first shutdown never finished.
   t.is(ended.exitCode, 143);
   assertGone(t, running);
 });
 
-soak('a cluster that does not close in time is left to the end of the process', async (t) => {
+soak('after SIGINT, the process exits even if the cluster never finishes closing', async (t) => {
   const running = await startedUntil('elected', { preload: 'never-closes' });
 
   running.process.kill('SIGINT');
@@ -113,7 +117,7 @@ soak('the command exits silently when the reader closes the pipe', async (t) => 
   assertGone(t, running);
 });
 
-soak('output that a file takes only in part, or not at all, is a failure', (t) => {
+soak('the command exits with code 1 if its output cannot be fully written to a file', (t) => {
   for (const blocks of [0, 1]) {
     const script = `ulimit -f ${blocks}; "$0" "$1" --help > help`;
     const words = ['-c', script, process.execPath, pathOf('main')];
@@ -125,19 +129,22 @@ soak('output that a file takes only in part, or not at all, is a failure', (t) =
   }
 });
 
-soak('a reader that goes away turns no failure or unfinished work into success', async (t) => {
-  const place = await closedPlace(t, async () => {}, { threads: 0 });
-  const cases = [
-    [place.words('get', 'missing'), 4],
-    [place.words('set', 'k', 'v'), 0],
-    [['run', 'examples/chistributed/tour.chi'], 141],
-  ] as const;
+soak(
+  'a closed output pipe does not turn a failed or unfinished command into exit code 0',
+  async (t) => {
+    const place = await closedPlace(t, async () => {}, { threads: 0 });
+    const cases = [
+      [place.words('get', 'missing'), 4],
+      [place.words('set', 'k', 'v'), 0],
+      [['run', 'examples/chistributed/tour.chi'], 141],
+    ] as const;
 
-  for (const [words, exitCode] of cases) {
-    const running = start(words);
-    running.process.stdout?.destroy();
-    running.process.stderr?.destroy();
+    for (const [words, exitCode] of cases) {
+      const running = start(words);
+      running.process.stdout?.destroy();
+      running.process.stderr?.destroy();
 
-    t.like(await running.ended, { exitCode });
-  }
-});
+      t.like(await running.ended, { exitCode });
+    }
+  },
+);

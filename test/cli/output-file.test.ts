@@ -1,11 +1,11 @@
-/** The trial of an output file removes only what it has made itself. */
+/** Tests `checkOutputFile()`, which verifies up front that an output path is writable. */
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { checkOutputFile } from '../../src/cli/output-file.js';
 import { directoryOf } from '../support/directory.js';
 
-test('a trial leaves no new file, and keeps a link to a file that is not there yet', async (t) => {
+test('the check leaves no file behind, and keeps a symlink whose target does not exist yet', async (t) => {
   const directory = directoryOf(t);
   symlinkSync('today.html', join(directory, 'latest.html'));
   symlinkSync('missing/today.html', join(directory, 'broken.html'));

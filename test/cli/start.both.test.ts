@@ -1,3 +1,4 @@
+/** Tests `balsa start`, the demo that injects faults into a cluster and verifies its writes. */
 import { soak, test } from '../support/soak.js';
 import { forgetFirstKeys } from './fixtures/forgetful.js';
 import { balsaHere } from './in-process.js';
@@ -29,7 +30,7 @@ test.serial('balsa start prints every step of its demo and ends with a summary',
   t.true(Number(/(\d+) elections/.exec(sum)?.[1]) >= 3);
 });
 
-soak('balsa alone is the demonstration, in plain text off a terminal', async (t) => {
+soak('balsa without a command runs the demo, in plain text if there is no terminal', async (t) => {
   const ended = await balsaHere(['--seconds', '0.1', '--nodes', '5']);
 
   t.is(ended.stderr, '');
@@ -49,11 +50,14 @@ soak('balsa alone is the demonstration, in plain text off a terminal', async (t)
   );
 });
 
-soak('what the cluster forgets is found, and the demonstration has failed', async (t) => {
-  const args = ['start', '--seconds', '0.1'];
-  forgetFirstKeys(t);
-  const ended = await balsaHere(args);
+soak(
+  'if an acknowledged write is lost, the demo prints FAILED and exits with code 1',
+  async (t) => {
+    const args = ['start', '--seconds', '0.1'];
+    forgetFirstKeys(t);
+    const ended = await balsaHere(args);
 
-  t.is(ended.exitCode, 1);
-  t.regex(ended.stdout, /\nFAILED \([1-9][\d,]* acknowledged writes? lost/);
-});
+    t.is(ended.exitCode, 1);
+    t.regex(ended.stdout, /\nFAILED \([1-9][\d,]* acknowledged writes? lost/);
+  },
+);

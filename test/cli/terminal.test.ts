@@ -1,3 +1,4 @@
+/** Tests when the CLI colors its output, depending on the terminal and the environment. */
 import test from 'ava';
 import { createOutput } from '../../src/cli/terminal/terminal.js';
 
@@ -11,8 +12,8 @@ const cases = [
 ];
 
 for (const { isTTY, env, isColoured } of cases) {
-  const where = `${isTTY ? 'on' : 'off'} a terminal with ${JSON.stringify(env)}`;
-  test(`${where} there is ${isColoured ? '' : 'no '}colour`, (t) => {
+  const where = `${isTTY ? 'on' : 'without'} a terminal with ${JSON.stringify(env)}`;
+  test(`${where}, the output has ${isColoured ? '' : 'no '}color`, (t) => {
     const written: string[] = [];
     const output = createOutput({ isTTY, write: (text: string) => written.push(text) }, env);
 

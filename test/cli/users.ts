@@ -1,4 +1,4 @@
-/** Programs of other users than root, who may write anywhere. */
+/** Runs programs as non-root users for tests of file permissions, which do not apply to root. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -17,10 +17,12 @@ export const ann: User = { uid: 20_001, gid: 20_000 };
 export const bob: User = { uid: 20_002, gid: 20_000 };
 /** Only root can act as them, and only if they can read the installation. */
 export const hasUsers: boolean = isRoot && spawnSync('test', ['-r', file], ann).status === 0;
-/** A user to whom modes apply. `undefined`: there is none. */
+/** A user to whom file permissions apply, or `undefined` if none is available. */
 export const ordinary: User | undefined = hasUsers ? ann : isRoot ? undefined : {};
 
-/** A folder for all users. It goes with its test, after the processes, whatever its modes are. */
+/**
+ * Creates a folder that all users can write. It is deleted after the test's processes have exited.
+ */
 export function commonFolder(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'balsa-test-'));
   chmodSync(folder, 0o777);
@@ -39,7 +41,7 @@ export interface Program {
   kill(): Promise<void>;
 }
 
-/** Rejects with what the program has printed, unless it opens the store. */
+/** Starts a program that opens the store. If that fails, rejects with the program's output. */
 export async function programOf(
   t: ExecutionContext,
   user: User,

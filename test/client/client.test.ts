@@ -1,10 +1,14 @@
+/**
+ * Tests the embedded client against a fake cluster: the results of calls, how calls are grouped
+ * into batches, and the validation of arguments and options.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import type { ClientOptions } from '../../src/client/options.js';
 import { FakeCluster, serialsOf } from './fake-cluster.js';
 import { watch } from './watch.js';
 
-test('each kind of call resolves to its own result', async (t) => {
+test('set, cas, delete and get each resolve to their own result when sent together', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
 
@@ -38,7 +42,7 @@ test('each kind of call resolves to its own result', async (t) => {
   ]);
 });
 
-test('values come back as they were when the call was made', async (t) => {
+test('a value is copied when set() is called, so later mutations are not stored', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   const bytes = new Uint8Array([1, 2, 3]);
@@ -79,7 +83,7 @@ test('the calls of one tick are sent in one batch, as are the calls its response
   );
 });
 
-test('a batch leaves early when it holds batchMax calls', async (t) => {
+test('a batch is sent early once it holds batchMax calls', async (t) => {
   await using cluster = new FakeCluster({ client: { batchMax: 4 } });
 
   const calls = Array.from({ length: 10 }, (_, at) => cluster.client.set(`k${at}`, at));
@@ -93,7 +97,7 @@ test('a batch leaves early when it holds batchMax calls', async (t) => {
   t.is(cluster.machine.size, 10);
 });
 
-test('calls with other options make a batch of their own, in the order of the calls', async (t) => {
+test('calls with a different timeoutMs or signal go into separate batches, in call order', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   const { signal } = new AbortController();
@@ -114,7 +118,7 @@ test('calls with other options make a batch of their own, in the order of the ca
   t.is(await value, 'fifth');
 });
 
-test('setMany is one batch and one revision, whatever is called around it', async (t) => {
+test('setMany is sent as one batch and gets one revision, even if it exceeds batchMax', async (t) => {
   await using cluster = new FakeCluster({ client: { batchMax: 2 } });
   const { client } = cluster;
 
@@ -133,7 +137,7 @@ test('setMany is one batch and one revision, whatever is called around it', asyn
 
   t.deepEqual(
     cluster.requests.slice(1).map((request) => serialsOf(request).count),
-    // One command says that the five after it belong together.
+    // The five writes of setMany are preceded by one command that groups them.
     [1, 6, 1],
   );
   t.deepEqual(
@@ -149,7 +153,7 @@ test('setMany is one batch and one revision, whatever is called around it', asyn
   t.deepEqual(await values, [6, 5]);
 });
 
-test('setMany takes what only the largest batch can hold, and no more', async (t) => {
+test('a setMany that exceeds the largest batch fails with RAFT_VALUE_TOO_LARGE and writes nothing', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   const value = 'v'.repeat(100_000);
@@ -165,7 +169,7 @@ test('setMany takes what only the largest batch can hold, and no more', async (t
   t.is(cluster.machine.size, 10);
 });
 
-test('no batch is longer than the nodes take', async (t) => {
+test('batches are filled up to batchBytesMax and never exceed it', async (t) => {
   await using cluster = new FakeCluster({ client: { batchBytesMax: 4_096 } });
 
   const calls = Array.from({ length: 100 }, (_, at) =>
@@ -180,7 +184,7 @@ test('no batch is longer than the nodes take', async (t) => {
   t.is(cluster.machine.size, 100);
 });
 
-test('nothing to get needs no message, and nothing to set changes nothing', async (t) => {
+test('getMany([]) sends no request, and setMany([]) writes no log entry', async (t) => {
   await using cluster = new FakeCluster();
   t.deepEqual(await cluster.client.getMany([]), []);
   t.is(cluster.requests.length, 0);
@@ -192,7 +196,7 @@ test('nothing to get needs no message, and nothing to set changes nothing', asyn
   t.is(cluster.lastIndex, 0);
 });
 
-test('a value larger than a pooled batch travels alone, between its neighbours', async (t) => {
+test('values larger than a pooled batch buffer are stored correctly among small writes', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   const large = 'l'.repeat(400_000);
@@ -236,8 +240,8 @@ const badCalls: Record<
   string,
   readonly [call: (cluster: FakeCluster) => Promise<unknown>, code: string]
 > = {
-  'a key that is no string': [({ client }) => client.set(5 as never, 1), 'RAFT_INVALID_OPTION'],
-  'a key with half a character': [({ client }) => client.get('\ud800'), 'RAFT_INVALID_OPTION'],
+  'a key that is not a string': [({ client }) => client.set(5 as never, 1), 'RAFT_INVALID_OPTION'],
+  'a key with a lone surrogate': [({ client }) => client.get('\ud800'), 'RAFT_INVALID_OPTION'],
   'a key that is too long': [({ client }) => client.delete('k'.repeat(1025)), 'RAFT_KEY_TOO_LONG'],
   'a long key in getMany': [
     ({ client }) => client.getMany(['a', 'é'.repeat(513)]),
@@ -255,51 +259,45 @@ const badCalls: Record<
     ({ client }) => client.set('a', 'v'.repeat(2 ** 19)),
     'RAFT_VALUE_TOO_LARGE',
   ],
-  'a time limit of 0': [
-    ({ client }) => client.set('a', 1, { timeoutMs: 0 }),
-    'RAFT_INVALID_OPTION',
-  ],
-  'a time limit that is no number': [
+  'a timeoutMs of 0': [({ client }) => client.set('a', 1, { timeoutMs: 0 }), 'RAFT_INVALID_OPTION'],
+  'a timeoutMs that is not a number': [
     ({ client }) => client.get('a', { timeoutMs: '5' as never }),
     'RAFT_INVALID_OPTION',
   ],
-  'a signal that is none': [
+  'a signal that is not an AbortSignal': [
     ({ client }) => client.get('a', { signal: {} as never }),
     'RAFT_INVALID_OPTION',
   ],
-  'a node that there is not': [
-    ({ client }) => client.get('a', { node: 'n9' }),
-    'RAFT_UNKNOWN_NODE',
-  ],
-  'a node that is no name': [
+  'an unknown node': [({ client }) => client.get('a', { node: 'n9' }), 'RAFT_UNKNOWN_NODE'],
+  'a node that is not a string': [
     ({ client }) => client.get('a', { node: 1 as never }),
     'RAFT_INVALID_OPTION',
   ],
-  'a consistency that there is not': [
+  'an unknown consistency': [
     ({ client }) => client.get('a', { consistency: 'eventual' as never }),
     'RAFT_INVALID_OPTION',
   ],
-  'a consistency for a write': [
+  'a consistency option on a write': [
     ({ client }) => client.set('a', 1, { consistency: 'stale' } as never),
     'RAFT_INVALID_OPTION',
   ],
-  'options that are none': [
-    ({ client }) => client.delete('a', null as never),
-    'RAFT_INVALID_OPTION',
-  ],
-  'entries that are no list': [
+  'null as the options': [({ client }) => client.delete('a', null as never), 'RAFT_INVALID_OPTION'],
+  'a plain object passed to setMany': [
     ({ client }) => client.setMany({ a: 1 } as never),
     'RAFT_INVALID_OPTION',
   ],
-  'entries that are no pairs': [
+  'an entry that is not a pair': [
     ({ client }) => client.setMany(['ab'] as never),
     'RAFT_INVALID_OPTION',
   ],
-  'keys that are no list': [({ client }) => client.getMany('ab' as never), 'RAFT_INVALID_OPTION'],
+  'a string passed to getMany': [
+    ({ client }) => client.getMany('ab' as never),
+    'RAFT_INVALID_OPTION',
+  ],
 };
 
 for (const [what, [call, code]] of Object.entries(badCalls)) {
-  test(`${what}: ${code}, and no trace among its neighbours`, async (t) => {
+  test(`${what} fails with ${code}, without affecting the calls before and after it`, async (t) => {
     await using cluster = new FakeCluster();
 
     const before = cluster.client.set('before', 1);
@@ -320,7 +318,7 @@ const nestedCalls: Record<string, (cluster: FakeCluster) => Promise<unknown>> = 
   setMany: ({ client }) => client.setMany([['nested', 1]]),
 };
 for (const [name, call] of Object.entries(nestedCalls)) {
-  test(`a value that calls ${name} while it is read does no harm`, async (t) => {
+  test(`if a value's getter calls ${name} during encoding, the nested call is rejected and the outer one succeeds`, async (t) => {
     await using cluster = new FakeCluster();
     let nested = watch<unknown>(Promise.resolve());
     const value = {
@@ -343,7 +341,7 @@ for (const [name, call] of Object.entries(nestedCalls)) {
   });
 }
 
-test('a value that closes the client while it is read is not stored', async (t) => {
+test("if a value's getter closes the client during encoding, the write fails with RAFT_STOPPED", async (t) => {
   await using cluster = new FakeCluster();
   const value = {
     get sneaky(): number {

@@ -1,3 +1,4 @@
+/** Tests edge cases of the `balsa`, `json` and `bytes` codecs, which convert values to bytes. */
 import test from 'ava';
 import { codecs } from '../../src/api/codec.js';
 
@@ -8,7 +9,7 @@ test("the balsa codec distinguishes another codec's data from an unreadable valu
   t.throws(() => decode(Uint8Array.of(7, 99)), { code: 'RAFT_VALUE_UNREADABLE' });
 });
 
-test('the codec balsa reads a long value once, and gives its bytes to the caller', (t) => {
+test('the balsa codec reads a large value only once, and a later encode does not overwrite its bytes', (t) => {
   const text = 'x'.repeat(100_000);
   let reads = 0;
 
@@ -24,7 +25,7 @@ test('the codec balsa reads a long value once, and gives its bytes to the caller
   t.deepEqual(codecs.balsa.decode(bytes), { text });
 });
 
-test('the codec json keeps every string and key', (t) => {
+test('the json codec round-trips unusual strings, such as a BOM or __proto__, as values and keys', (t) => {
   const { encode, decode } = codecs.json;
 
   for (const text of ['\ufeffa', '\ud800', '\ufffd', '\0', '__proto__']) {

@@ -1,4 +1,6 @@
-/** What a conversation with the fake cluster needs: a beginning, reactions to writes, a record. */
+/**
+ * Helpers for tests that use `FakeCluster`: setup, scripted reactions to writes, and a request log.
+ */
 import {
   FakeCluster,
   type FakeClusterOptions,
@@ -7,7 +9,10 @@ import {
   serialsOf,
 } from './fake-cluster.js';
 
-/** The first writes get these reactions, in order; then all is well. Registrations always are. */
+/**
+ * Applies these reactions to the first requests, in order. Later requests, and all session
+ * registrations, are answered normally.
+ */
 export function reactions(cluster: FakeCluster, ...first: readonly Reaction[]): void {
   const left = [...first];
   cluster.reaction = (request) => (isRegistration(request) ? 'answer' : (left.shift() ?? 'answer'));
@@ -27,7 +32,7 @@ export function writes(cluster: FakeCluster): string[] {
     });
 }
 
-/** The session is open and n1 leads. */
+/** Returns a fake cluster in which n1 is the leader and the client's session is open. */
 export async function ready(options?: FakeClusterOptions): Promise<FakeCluster> {
   const cluster = new FakeCluster(options);
   cluster.node('n1').hint('n1', 1);

@@ -1,3 +1,6 @@
+/**
+ * Tests `Deadlines`, which enforces the timeouts and abort signals of many calls with one timer.
+ */
 import test from 'ava';
 import { Deadlines } from '../../src/api/deadlines.js';
 import { Interruption } from '../../src/base/time/interruption.js';
@@ -19,7 +22,7 @@ function arrange() {
   return { time, closing, ends, add };
 }
 
-test('each deadline comes when it is due, unless it was disposed, and then no timer is left', (t) => {
+test('each deadline fires on time unless it was disposed, and no timer remains afterwards', (t) => {
   const { time, ends, add } = arrange();
 
   const all = [5_000, 1_003, 6_000, 17, 2, 7_000].map((limitMs) => add(limitMs));

@@ -1,3 +1,7 @@
+/**
+ * Tests how the client behaves when nodes fail permanently, for example because of a full disk. The
+ * failure board is the shared memory in which such failures are published to clients.
+ */
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
@@ -7,7 +11,7 @@ import { causeCode, messageOf, watch } from './watch.js';
 
 const full = { code: 'RAFT_STORAGE_FAILED', message: 'ENOSPC: no space left' };
 
-/** Nodes die, as those do whose disks are full: nobody starts them again. */
+/** Fails nodes permanently, as a full disk would. */
 function fail(cluster: FakeCluster, ...ids: readonly string[]): void {
   for (const nodeId of ids) {
     cluster.failures.set({ nodeId, ...full });
@@ -31,7 +35,7 @@ test('the failure board reports permanently failed nodes once no majority is pos
   };
   written.set(long);
 
-  // Two of four are no majority (§5.1).
+  // Two of four nodes are not a majority (§5.1).
   const [second, fourth] = read.lostMajority() ?? [];
   t.deepEqual(fourth, { nodeId: 'n4', code: 'RAFT_STORAGE_LOST', message: 'gone' });
   t.is(second?.code, long.code);
@@ -43,7 +47,7 @@ test('the failure board reports permanently failed nodes once no majority is pos
   t.is(read.lostMajority(), undefined);
 });
 
-test('a call that no majority can ever serve is rejected promptly, unsent, with the cause', async (t) => {
+test('after a majority has failed permanently, calls fail promptly with RAFT_NO_QUORUM and the cause, unsent', async (t) => {
   await using cluster = await ready();
   fail(cluster, 'n1', 'n2');
 
@@ -54,7 +58,7 @@ test('a call that no majority can ever serve is rejected promptly, unsent, with 
     watch(cluster.client.get('k', { consistency: 'lease' })),
   ];
   await cluster.settle();
-  // Not at once: who tries again for ever would keep the thread from all else.
+  // The rejection is delayed, so that a retry loop cannot starve the event loop.
   t.deepEqual([...new Set(calls.map(({ summary }) => summary))], ['pending']);
   await cluster.advance(10);
 
@@ -70,7 +74,7 @@ test('a call that no majority can ever serve is rejected promptly, unsent, with 
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('a call in progress when the majority is lost is unknown, or rejected if unsent', async (t) => {
+test('a write in flight when the majority fails permanently gets RAFT_NO_QUORUM with an unknown outcome', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'hold');
   const sent = watch(cluster.client.set('sent', 1));
@@ -116,7 +120,7 @@ test('restarted nodes serve calls again, even though earlier calls were rejected
   t.is(writes(cluster).length, 1);
 });
 
-test('nodes that only crashed come back: calls wait for them', async (t) => {
+test('if all nodes crash without failing permanently, a call waits and succeeds after they restart', async (t) => {
   await using cluster = await ready();
   for (const { id } of cluster.nodes) cluster.node(id).die();
   const call = watch(cluster.client.set('k', 1));

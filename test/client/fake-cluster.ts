@@ -1,8 +1,9 @@
 /**
- * Nodes without consensus for the client to talk to: one state machine, one log, in this thread.
+ * A fake cluster for client tests. Its nodes run in the test's thread without consensus, and share
+ * one state machine and one log.
  *
- * A frame goes through the real links and the real mailbox of a node; what becomes of it there is
- * up to the test, which may refuse, lose or copy it, answer twice or never, and kill the node.
+ * Requests travel through real links and mailboxes. The test decides what happens to each one: a
+ * node can reject, lose or duplicate it, respond twice or never, or be killed.
  */
 
 import {
@@ -44,15 +45,15 @@ import { ManualClock } from './manual-clock.js';
 /** What becomes of a request at a node. */
 export type Reaction =
   | 'answer'
-  /** It never arrived. */
+  /** The request is dropped. */
   | 'lose'
-  /** It is done, and its answer is lost. */
+  /** The request is applied, but its response is lost. */
   | 'lose-answer'
-  /** It is done, and answered twice. */
+  /** The request is applied, and its response is sent twice. */
   | 'answer-twice'
-  /** It arrives twice: the copy is done and answered as well. */
+  /** The request arrives twice, and both copies are processed. */
   | 'copy'
-  /** It stays where it is until `release`. */
+  /** The request is held until `release()`. */
   | 'hold'
   | { readonly refuse: RejectionReason; readonly leader?: string };
 
@@ -69,7 +70,7 @@ export interface FakeClusterOptions {
   readonly client?: ClientOptions;
   readonly link?: RingOptions;
   readonly store?: StoreOptions;
-  /** Client frames go by the supervisor, as where the network's rules apply. */
+  /** Routes client frames through the supervisor, as when network faults are injected. */
   readonly isRouted?: boolean;
   /** Bytes of the largest piece of a read's answer. */
   readonly fragmentBytesMax?: number;
@@ -86,11 +87,11 @@ export class FakeCluster implements AsyncDisposable {
   readonly nodes: FakeNode[] = [];
   /** Every request that arrived, in order. */
   readonly requests: Request[] = [];
-  /** Asked for every request. */
+  /** Decides the reaction to each request. */
   reaction: (request: Request) => Reaction = () => 'answer';
   lastIndex = 0;
   hasLeft = false;
-  /** Where the client reads who is down for good. */
+  /** Tells the client which nodes have failed permanently. */
   readonly failures: FailureBoard;
 
   readonly #space = new Space(allocateSpace(32));
@@ -175,7 +176,7 @@ export class FakeCluster implements AsyncDisposable {
     return this.#build(row);
   }
 
-  /** Ends a node, and frees its slot and its actor. */
+  /** Removes a node, and frees its slot and its actor id. */
   remove(id: string): MemberRow {
     const { all, configuration, memory } = this.#members;
     const row = this.#members.withId(id) as MemberRow;
@@ -193,13 +194,13 @@ export class FakeCluster implements AsyncDisposable {
     return row;
   }
 
-  /** Lets the calls of this tick leave, and everybody work until nothing moves any more. */
+  /** Sends the calls of this tick, and runs the client and the nodes until all are idle. */
   async settle(): Promise<void> {
     let isMoving = true;
     while (isMoving) isMoving = await this.round();
   }
 
-  /** Lets everybody work once; false if nothing moved. */
+  /** Runs the client and each node once. Returns false if all were idle. */
   async round(): Promise<boolean> {
     await new Promise(setImmediate);
     const moved = [this.#route(), ...this.nodes.map((node) => node.turn()), this.client.turn()];
@@ -216,7 +217,7 @@ export class FakeCluster implements AsyncDisposable {
     }
   }
 
-  /** The supervisor passes on what came by the detour. */
+  /** Forwards the frames that were routed through the supervisor. */
   #route(): boolean {
     const count = this.#supervisor.drain((frame) => {
       this.nodes.find(({ actor }) => actor === frame.destination)?.arrive(frame);
@@ -271,7 +272,7 @@ export class FakeNode {
     this.start();
   }
 
-  /** A new incarnation lives; what was for the last one never reaches it. */
+  /** Restarts the node. Frames sent to its previous incarnation are never delivered. */
   start(): void {
     const { space, to, from } = this.#around;
     this.#incarnation += 1;
@@ -297,7 +298,7 @@ export class FakeNode {
     this.send(clientFrame.leaderHint, body, 0);
   }
 
-  /** Goes on with what was held. */
+  /** Processes the requests that were held. */
   release(reaction: Reaction = 'answer'): void {
     const held = this.#held;
     this.#held = [];
@@ -311,7 +312,7 @@ export class FakeNode {
     return this.#flush() || count > 0;
   }
 
-  /** What finds no room waits for the next turn. */
+  /** If the ring buffer is full, the frame waits for the next turn. */
   #flush(): boolean {
     const waiting = this.#unsent.length;
     for (let next = this.#unsent[0]; next; next = this.#unsent[0]) {

@@ -1,9 +1,13 @@
+/**
+ * Tests how the client handles abort signals, closing and backpressure, against a fake cluster. A
+ * failed call's outcome is `rejected` if it was certainly not applied, and `unknown` otherwise.
+ */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
 import { FakeCluster, serialsOf } from './fake-cluster.js';
 import { messageOf, watch } from './watch.js';
 
-test('a call that is aborted before it left is not sent', async (t) => {
+test('a call that is aborted before it is sent rejects with the reason and sends no request', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   const reason = new Error('changed my mind');
@@ -55,7 +59,7 @@ test('a signal aborts all pending calls that use it, even after some others have
   t.is(read.error, 'enough');
 });
 
-test('a write that was given up does not keep the serial window', async (t) => {
+test('aborted writes no longer count toward serialWindowMax, so a waiting write proceeds', async (t) => {
   await using cluster = new FakeCluster({ client: { serialWindowMax: 2 } });
   const controller = new AbortController();
   cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'lose');
@@ -88,12 +92,12 @@ test('no listener is left on a signal, regardless of how its calls settled', asy
 
   t.true(writes.every(({ summary }) => summary === 'done'));
   t.is(read.summary, 'RAFT_TIMEOUT rejected');
-  // Node.js takes more than ten listeners on a signal for a leak.
+  // Node.js warns of a leak if a signal has more than ten listeners.
   t.deepEqual(onSignal, [1]);
   t.is(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('a timer is set while calls are pending, and only then', async (t) => {
+test('the client has an active timer only while calls are pending', async (t) => {
   await using cluster = new FakeCluster();
   t.is(cluster.clock.timers, 0);
   cluster.reaction = () => 'hold';
@@ -110,7 +114,7 @@ test('a timer is set while calls are pending, and only then', async (t) => {
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('a registration that nobody waits for any more is dropped', async (t) => {
+test('a session registration is abandoned when its only call is aborted, and the next call succeeds', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   cluster.reaction = () => 'lose';
@@ -128,7 +132,7 @@ test('a registration that nobody waits for any more is dropped', async (t) => {
   t.is(next.summary, 'done');
 });
 
-test('close settles every call in progress and reports what is known of its outcome', async (t) => {
+test('close() rejects every call with RAFT_STOPPED, and only a write already sent has an unknown outcome', async (t) => {
   await using cluster = new FakeCluster({ client: { serialWindowMax: 1 } });
   void cluster.client.set('first', 0);
   await cluster.settle();
@@ -154,7 +158,7 @@ test('close settles every call in progress and reports what is known of its outc
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('closing gives the actor back once, and may be repeated', async (t) => {
+test("close() releases the client's actor, and can be called repeatedly", async (t) => {
   const cluster = new FakeCluster();
   t.false(cluster.hasLeft);
 
@@ -166,7 +170,7 @@ test('closing gives the actor back once, and may be repeated', async (t) => {
   t.true(cluster.hasLeft);
 });
 
-test('a client that is stopped from the other side settles its calls too', async (t) => {
+test('a client that the cluster stops rejects its pending calls with RAFT_STOPPED', async (t) => {
   await using cluster = new FakeCluster();
   cluster.reaction = () => 'hold';
   const call = watch(cluster.client.get('k'));
@@ -223,7 +227,7 @@ test('calls beyond outstandingMax are rejected, and accepted again when there is
   t.is(later.summary, 'done');
 });
 
-test('a full ring makes the client wait, and nothing is lost or doubled', async (t) => {
+test("when a node's ring buffer is full, the client waits, and every write is applied exactly once", async (t) => {
   await using cluster = new FakeCluster({ link: { bulkBytes: 2 ** 12 }, client: { batchMax: 4 } });
   const node = cluster.node('n1');
   node.hint('n1', 1);
@@ -246,7 +250,7 @@ test('a full ring makes the client wait, and nothing is lost or doubled', async 
   t.is(cluster.client.counters.silences, 0);
 });
 
-test('a ring buffer that stays full causes an error that says so', async (t) => {
+test("if a node's ring buffer stays full, a call times out with a message that names the cause", async (t) => {
   await using cluster = new FakeCluster({ nodes: ['n1'], link: { bulkBytes: 2 ** 12 } });
   void cluster.client.set('first', 0);
   await cluster.settle();
@@ -277,7 +281,7 @@ test('a request too large for any ring buffer is rejected', async (t) => {
   t.is(call.summary, 'RAFT_VALUE_TOO_LARGE rejected');
 });
 
-test('thousands of batches of one call wait in little memory @slow', async (t) => {
+test('2,000 pending single-call batches use less than 8 MiB of buffers @slow', async (t) => {
   await using cluster = new FakeCluster();
   cluster.node('n1').isPaused = true;
   const before = process.memoryUsage().arrayBuffers;
@@ -293,7 +297,7 @@ test('thousands of batches of one call wait in little memory @slow', async (t) =
   t.true(calls.every(({ summary }) => summary === 'done'));
 });
 
-test('a burst of batches is sent as responses arrive, not all together @slow', async (t) => {
+test('at most 1,024 batches are in flight, and the rest are sent as responses arrive @slow', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   void client.set('first', 0);

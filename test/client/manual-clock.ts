@@ -1,4 +1,4 @@
-/** Time that stands still until it is told to pass. */
+/** A clock for tests, whose time advances only when the test says so. */
 import type { Clock, Timer } from '../../src/base/time/clock.js';
 
 interface Alarm {

@@ -1,4 +1,7 @@
-/** A client while nodes come and go. A new node may get the slot and the actor of a removed one. */
+/**
+ * Tests the client during membership changes, in which a new node may reuse the slot and actor id
+ * of a removed one. A call is pinned if its `node` option names the node to use.
+ */
 import test from 'ava';
 import type { RaftError } from '../../src/base/errors.js';
 import { createMemberTable, publishMembership } from '../../src/base/memory/member-table.js';
@@ -9,7 +12,7 @@ import { messageOf, watch } from './watch.js';
 
 const fourth = { id: 'n4', actor: 4, slot: 3 };
 
-/** n4 takes all that the node had, even the number of its incarnation. */
+/** Replaces a node with n4, which reuses its slot, actor id and incarnation number. */
 function replace(cluster: FakeCluster, id: string): void {
   cluster.add({ ...cluster.remove(id), id: 'n4' })();
 }
@@ -28,7 +31,7 @@ test('a write applied by a removed node is retried elsewhere immediately and tak
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
 });
 
-test('a call for a removed node never reaches the node that has its slot now', async (t) => {
+test('a call pinned to a removed node fails, and never reaches the node that reuses its slot', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose-answer');
   const sent = watch(cluster.client.set('k', 1, { node: 'n2' }));
@@ -50,7 +53,7 @@ test('a call for a removed node never reaches the node that has its slot now', a
   t.deepEqual(writes(cluster), ['n2 1+1']);
 });
 
-test('a call and a watch end with their node, even if the next one has its name', async (t) => {
+test('a pinned call and watch fail when their node is removed, even if a new node has the same name', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => 'lose';
   cluster.add(fourth)();
@@ -64,7 +67,7 @@ test('a call and a watch end with their node, even if the next one has its name'
   t.deepEqual([call.summary, changes.summary], new Array(2).fill('RAFT_NODE_DOWN rejected'));
 });
 
-test('settle() asks another node about a write for one that was removed', async (t) => {
+test('error.settle() asks another node for the outcome of a write pinned to a removed node', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose-answer');
   const call = watch(cluster.client.set('k', 1, { node: 'n2' }));
@@ -78,7 +81,7 @@ test('settle() asks another node about a write for one that was removed', async 
   t.is(settled.value?.done, true);
 });
 
-test('a call and a watch for a new node wait for the link to it', async (t) => {
+test('a call and a watch pinned to a new node wait until the client is linked to it', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => 'lose';
   const link = cluster.add(fourth);
@@ -99,7 +102,7 @@ test('a call and a watch for a new node wait for the link to it', async (t) => {
   t.is(cluster.client.counters.readers, 0);
 });
 
-test('a new node is notified of the held history when its link is attached', async (t) => {
+test('when the client is linked to a new node, it tells that node which revisions to retain', async (t) => {
   await using cluster = await ready();
   using _hold = cluster.client.hold(0);
   await cluster.advance(100);
@@ -113,7 +116,7 @@ test('a new node is notified of the held history when its link is attached', asy
   t.is(cluster.node('n4').holdFrames, 1);
 });
 
-test('without a leader a client asks voters: a new node may be empty (etcd #10537)', async (t) => {
+test('without a leader, a stale read goes to a voter, not to a new and possibly empty learner (etcd #10537)', async (t) => {
   await using cluster = await ready();
   replace(cluster, 'n1');
 
@@ -124,7 +127,7 @@ test('without a leader a client asks voters: a new node may be empty (etcd #1053
   t.like(cluster.requests, [{ node: 'n2' }]);
 });
 
-test('a living majority is one of both lists of voters, and no learner counts', (t) => {
+test('hasLivingMajority requires a majority of both the old and the new voters, and ignores other nodes', (t) => {
   const table = createMemberTable([...'abcde'].map((id, actor) => ({ id, actor })));
   let living = '';
   const incarnation = (actor: number): number => Number(living.includes('abcde'.charAt(actor)));

@@ -1,4 +1,7 @@
-/** Which transactions are refused as nested, whenever they begin, and what finding that out costs. */
+/**
+ * Tests that a transaction started inside another one is rejected with RAFT_INVALID_OPTION, that
+ * merely concurrent ones are not, and that telling them apart is cheap.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { propertySeed } from '../support/seeds.js';
@@ -72,7 +75,7 @@ test.serial(
 );
 
 test.serial(
-  'code that has timed out may begin a transaction, and hides no later nested one',
+  'the callback of a timed-out transaction may start a new one, and real nesting is still detected',
   async (t) => {
     using world = new Simulated();
     const store = world.reader;
@@ -96,7 +99,7 @@ test.serial(
 );
 
 test.serial(
-  'transactions that begin together take no stack trace, also after others have failed',
+  'concurrent transactions capture no stack trace, even after earlier ones have failed',
   async (t) => {
     using world = new Simulated();
     const store = world.reader;

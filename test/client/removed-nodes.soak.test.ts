@@ -1,4 +1,7 @@
-/** A file of its own: ava gives it a process of its own, whose address space nothing else moves. */
+/**
+ * Tests that clients release the shared memory of removed nodes. The test has a file to itself, so
+ * that nothing else changes the size of the process's address space.
+ */
 import { readFileSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -12,13 +15,13 @@ const collect = runInNewContext('gc') as () => void;
 const onLinux = process.platform === 'linux' ? test : test.skip;
 const patient = { timeoutMs: 600_000 };
 
-/** The store of each node reserves some of these. */
+/** Returns the process's virtual memory in GiB, of which each node's store reserves several. */
 function reservedGibibytes(): number {
   collect();
   return Number(/VmSize:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]) / 2 ** 20;
 }
 
-onLinux('no client keeps the memory of 40 removed nodes, whether it works or not', async (t) => {
+onLinux('neither a busy nor an idle client retains the memory of 40 removed nodes', async (t) => {
   t.timeout(hangMs);
   const empty = reservedGibibytes();
   await using cluster = await createCluster({ threads: 0, requestTimeoutMs: patient.timeoutMs });

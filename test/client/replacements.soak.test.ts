@@ -1,4 +1,7 @@
-/** Clients of a live cluster whose nodes are all replaced, one after the other. */
+/**
+ * Tests clients of a real cluster whose nodes are replaced one after another. Open operations are
+ * the watches, scans, transactions, leases and locks of fixtures/open-work.ts.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
@@ -10,7 +13,9 @@ import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.j
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const idsOf = (cluster: Cluster): string[] => cluster.status().nodes.map(({ id }) => id);
-/** The history is short, and so is the log: a new node gets a snapshot, with what is held. */
+/**
+ * With a short history and log, a new node needs a snapshot that includes the retained revisions.
+ */
 const usual = {
   requestTimeoutMs: patient.timeoutMs,
   historyBytes: 2 ** 14,
@@ -87,19 +92,21 @@ async function replaceUnderWork(
   t.true(await late.get('leased/running'));
 }
 
-soak('all work of a client outlives all its nodes, even in a blocked thread', (t) =>
-  replaceUnderWork(t, { size: 3, threads: 1 }, 3),
+soak(
+  "a client's open operations survive the replacement of all three nodes, even in a blocked thread",
+  (t) => replaceUnderWork(t, { size: 3, threads: 1 }, 3),
 );
 
-soak('all work of a client outlives the only node', (t) =>
+soak("a client's open operations survive repeated replacement of the only node", (t) =>
   replaceUnderWork(t, { size: 1, threads: 0 }, 5),
 );
 
-soak('all work of a client outlives nodes on its own thread', (t) =>
-  replaceUnderWork(t, { size: 3, threads: 0 }, 4),
+soak(
+  "a client's open operations survive the replacement of nodes that run on its own thread",
+  (t) => replaceUnderWork(t, { size: 3, threads: 0 }, 4),
 );
 
-soak('all work of a client outlives 40 replacements', (t) =>
+soak("a client's open operations survive 40 node replacements", (t) =>
   replaceUnderWork(t, { size: 3, threads: 1 }, 40),
 );
 
@@ -143,42 +150,49 @@ soak(
   },
 );
 
-soak('after three nodes became five, an old client does not read a deposed leader', async (t) => {
-  await using cluster = await createCluster(usual);
-  await using reader = await connect(await cluster.port());
-  await cluster.set('k', 'old');
-  t.is(await reader.get('k'), 'old');
-  const ids = await cluster.resize(5, patient);
-  const leader = await cluster.waitForLeader(patient);
-  const follower = ids.find((id) => id !== leader) as string;
+soak(
+  'after a resize from three to five nodes, an existing client does not read from a deposed leader',
+  async (t) => {
+    await using cluster = await createCluster(usual);
+    await using reader = await connect(await cluster.port());
+    await cluster.set('k', 'old');
+    t.is(await reader.get('k'), 'old');
+    const ids = await cluster.resize(5, patient);
+    const leader = await cluster.waitForLeader(patient);
+    const follower = ids.find((id) => id !== leader) as string;
 
-  await cluster.pause([leader, follower]);
-  await cluster.set('k', 'new');
+    await cluster.pause([leader, follower]);
+    await cluster.set('k', 'new');
 
-  t.is(await reader.get('k'), 'new');
-});
+    t.is(await reader.get('k'), 'new');
+  },
+);
 
-soak('a thread that peeks without a pause sees nothing stale while nodes change', async (t) => {
-  await using cluster = await createCluster({ ...usual, threads: 2 });
-  const words = new Int32Array(new SharedArrayBuffer(8));
-  const fixture = new URL('../cluster/fixtures/peeking-thread.js', import.meta.url);
-  const thread = new Worker(fixture, { workerData: { port: await cluster.port(), words } });
-  t.teardown(() => thread.terminate());
-  await once(thread, 'message');
-  const write = async (): Promise<void> => {
-    while (Atomics.load(words, 1) === 0) Atomics.store(words, 0, await cluster.increment('count'));
-  };
-  const writing = write();
-  const report = once(thread, 'message');
+soak(
+  'a thread that calls peek() in a tight loop sees no stale value while the members change',
+  async (t) => {
+    await using cluster = await createCluster({ ...usual, threads: 2 });
+    const words = new Int32Array(new SharedArrayBuffer(8));
+    const fixture = new URL('../cluster/fixtures/peeking-thread.js', import.meta.url);
+    const thread = new Worker(fixture, { workerData: { port: await cluster.port(), words } });
+    t.teardown(() => thread.terminate());
+    await once(thread, 'message');
+    const write = async (): Promise<void> => {
+      while (Atomics.load(words, 1) === 0)
+        Atomics.store(words, 0, await cluster.increment('count'));
+    };
+    const writing = write();
+    const report = once(thread, 'message');
 
-  for (const size of [5, 2, 4, 1, 3]) {
-    await cluster.resize(size, patient);
-    await cluster.replaceNode(await cluster.waitForLeader(patient), patient);
-  }
+    for (const size of [5, 2, 4, 1, 3]) {
+      await cluster.resize(size, patient);
+      await cluster.replaceNode(await cluster.waitForLeader(patient), patient);
+    }
 
-  Atomics.store(words, 1, 1);
-  await writing;
-  const [{ read, stale }] = (await report) as [Peeked];
-  t.deepEqual(stale, []);
-  t.true(read > 0);
-});
+    Atomics.store(words, 1, 1);
+    await writing;
+    const [{ read, stale }] = (await report) as [Peeked];
+    t.deepEqual(stale, []);
+    t.true(read > 0);
+  },
+);

@@ -1,3 +1,7 @@
+/**
+ * Tests how the client chooses a node, follows leader hints and avoids unresponsive nodes. A write
+ * is pinned if its `node` option names the node to use.
+ */
 import test from 'ava';
 import { isRegistration, reactions, ready, writes } from './conversation.js';
 import { messageOf, watch } from './watch.js';
@@ -14,7 +18,7 @@ test('a rejection that names the leader redirects the request immediately', asyn
   t.is(cluster.client.leaderId, 'n3');
 });
 
-test('two nodes that name each other do not lead the client in circles', async (t) => {
+test('the client backs off if two nodes each name the other as the leader', async (t) => {
   await using cluster = await ready();
   cluster.reaction = ({ node }) => ({ refuse: 'not-leader', leader: node === 'n1' ? 'n2' : 'n1' });
 
@@ -28,7 +32,7 @@ test('two nodes that name each other do not lead the client in circles', async (
   t.is(call.summary, 'done');
 });
 
-test('a client that is cut from the leader is served by the others, without waiting each time', async (t) => {
+test('a client that cannot reach the leader waits only once, and then sends directly to other nodes', async (t) => {
   await using cluster = await ready();
   cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
 
@@ -69,7 +73,7 @@ test('a node that responds again is used as the leader again, and only one batch
   );
 });
 
-test('a cut-off node with a higher term does not lock the client out', async (t) => {
+test('the client ignores a higher term that names no leader, and a leader hint from an older term', async (t) => {
   await using cluster = await ready();
 
   cluster.node('n3').hint(undefined, 99);
@@ -84,7 +88,7 @@ test('a cut-off node with a higher term does not lock the client out', async (t)
   t.is(cluster.client.leaderId, 'n2');
 });
 
-test('a pinned write goes to its node only', async (t) => {
+test('a pinned write is retried only on its own node, until it times out', async (t) => {
   await using cluster = await ready();
   cluster.reaction = (request) =>
     isRegistration(request) ? 'answer' : { refuse: 'not-leader', leader: 'n1' };
@@ -115,7 +119,7 @@ test('a pinned write fails immediately if its node is down or dies during the wr
   t.regex(messageOf(dies), /n2 went down before it responded/);
 });
 
-test('a node that is stopping is left alone, also if it still names itself', async (t) => {
+test('a write is retried elsewhere if its node is stopping, even if that node names itself as the leader', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'stopping', leader: 'n1' });
 
@@ -125,7 +129,7 @@ test('a node that is stopping is left alone, also if it still names itself', asy
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
 });
 
-test('what a follower says of the leader does not count against the leader itself', async (t) => {
+test("a leader hint from a follower does not override the leader's own claim", async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'not-leader', leader: 'n3' });
 
@@ -135,7 +139,7 @@ test('what a follower says of the leader does not count against the leader itsel
   t.is(cluster.client.leaderId, 'n1');
 });
 
-test('a pinned write waits before it asks its node again, whoever leads', async (t) => {
+test('a rejected pinned write backs off before it retries its node, even if the rejection names a leader', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'not-leader', leader: 'n1' });
 
@@ -147,7 +151,7 @@ test('a pinned write waits before it asks its node again, whoever leads', async 
   t.is(call.summary, 'done');
 });
 
-test('a pinned write does not go to the next incarnation of its node', async (t) => {
+test('a pinned write fails with RAFT_NODE_DOWN instead of being resent after its node restarts', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose');
   const call = watch(cluster.client.set('k', 1, { node: 'n2' }));

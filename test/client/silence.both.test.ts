@@ -1,4 +1,8 @@
-/** Silent clients and revoked leases, with real nodes under virtual time. */
+/**
+ * Tests what happens to a client's locks and leases when it is silent (disconnected from the nodes
+ * by an injected fault), stalled (its thread does not run), or has its leases revoked. The nodes
+ * are real and run in virtual time.
+ */
 import type { Lock } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
 import type { SimClient } from '../../src/lab/sim/client.js';
@@ -26,7 +30,7 @@ async function open(seed = 1) {
   return { world, a, b, pass, finish, cut, held };
 }
 
-soak('a silent client does not read shared memory', async (t) => {
+soak('a disconnected client cannot read from shared memory until it is reconnected', async (t) => {
   const { a, finish, cut } = await open();
 
   const heal = cut(a);
@@ -38,7 +42,7 @@ soak('a silent client does not read shared memory', async (t) => {
   t.is(a.store.peek('key'), 1);
 });
 
-test('a silent client loses each lease after its own ttlMs, and is the first to know @slow', async (t) => {
+test("a disconnected client loses each lease after that lease's ttlMs, and its signal aborts on time @slow", async (t) => {
   const { world, a, b, pass, finish, cut } = await open();
   const lock = await finish(a.store.lock('short', { ttlMs: 500 }));
   const lease = await finish(a.store.lease({ ttlMs: 2_000 }));
@@ -62,7 +66,7 @@ test('a silent client loses each lease after its own ttlMs, and is the first to 
   await finish(lock.release());
 });
 
-test('short silences cost nothing, and do not add up', async (t) => {
+test('repeated disconnections, each shorter than ttlMs, do not cost a client its lock', async (t) => {
   const { a, pass, finish, cut, held } = await open();
   const lock = await finish(a.store.lock('job', { ttlMs: 500 }));
 
@@ -77,7 +81,7 @@ test('short silences cost nothing, and do not add up', async (t) => {
   t.deepEqual(await held(), ['job']);
 });
 
-test('a silent client loses its place in a wait queue, and its lock() rejects', async (t) => {
+test("a disconnected client loses its place in a lock's wait queue, and lock() rejects with RAFT_LEASE_ENDED", async (t) => {
   const { a, b, pass, finish, cut } = await open();
   await finish(b.store.lock('job'));
   const waiting = a.store.lock('job', { ttlMs: 500 });
@@ -110,7 +114,7 @@ test('a lock() whose response is delayed beyond its ttlMs still gets a valid loc
   t.false(lock.signal.aborted || lease.signal.aborted);
 });
 
-test('a stalled client loses its lock meanwhile, and learns so when it goes on', async (t) => {
+test("a stalled client loses its lock, and the lock's signal aborts when the client resumes", async (t) => {
   const { world, a, b, finish } = await open();
   const lock = await finish(a.store.lock('job', { ttlMs: 500 }));
 
@@ -140,7 +144,7 @@ test('a client detects a disconnection that began and ended while its thread was
   t.deepEqual([short.signal.aborted, long.signal.aborted], [true, false]);
 });
 
-test('revoked leases end at the nodes first, and later leases stay', async (t) => {
+test("revoking a client's leases frees its lock before it is notified, and does not affect later locks", async (t) => {
   const { a, b, pass, finish, held } = await open();
   const lock = await finish(a.store.lock('job'));
 
@@ -156,36 +160,39 @@ test('revoked leases end at the nodes first, and later leases stay', async (t) =
   t.deepEqual(await held(), ['job', 'later']);
 });
 
-soak('holder and nodes agree, however close the heal is to the deadline', async (t) => {
-  const ends = new Set<boolean>();
-  for (const seed of seedsOf('silent holders', { quick: 12, full: 300 })) {
-    const { world, a, b, pass, finish, cut, held } = await open(seed);
-    const prng = new Prng(seed);
-    const lock = await finish(a.store.lock('job', { ttlMs: 500 }));
-    const lease = await finish(a.store.lease({ ttlMs: 500 }));
-    await finish(a.store.set('mine', 1, { leaseId: lease.id }));
-    const isStalled = prng.chance(0.5);
+soak(
+  'the holder and the nodes agree on whether a lease expired, even if it reconnects right at the deadline',
+  async (t) => {
+    const ends = new Set<boolean>();
+    for (const seed of seedsOf('silent holders', { quick: 12, full: 300 })) {
+      const { world, a, b, pass, finish, cut, held } = await open(seed);
+      const prng = new Prng(seed);
+      const lock = await finish(a.store.lock('job', { ttlMs: 500 }));
+      const lease = await finish(a.store.lease({ ttlMs: 500 }));
+      await finish(a.store.set('mine', 1, { leaseId: lease.id }));
+      const isStalled = prng.chance(0.5);
 
-    const heal = cut(a);
-    // Such a thread may see neither the beginning nor the end.
-    if (isStalled) a.stall();
-    await pass(400);
-    if (prng.chance(0.3)) world.restart([world.leaderId]);
-    await pass(prng.int(50, 200));
-    heal();
-    await pass(prng.int(0, 100));
-    a.resume();
-    await pass(10_000);
+      const heal = cut(a);
+      // A stalled thread may miss both the start and the end of the disconnection.
+      if (isStalled) a.stall();
+      await pass(400);
+      if (prng.chance(0.3)) world.restart([world.leaderId]);
+      await pass(prng.int(50, 200));
+      heal();
+      await pass(prng.int(0, 100));
+      a.resume();
+      await pass(10_000);
 
-    t.deepEqual(await held(), lock.signal.aborted ? [] : ['job'], `seed ${seed}`);
-    t.is(await finish(b.store.get('mine')), lease.signal.aborted ? undefined : 1, `seed ${seed}`);
-    ends.add(lock.signal.aborted);
-    world.discard();
-  }
-  t.is(ends.size, 2);
-});
+      t.deepEqual(await held(), lock.signal.aborted ? [] : ['job'], `seed ${seed}`);
+      t.is(await finish(b.store.get('mine')), lease.signal.aborted ? undefined : 1, `seed ${seed}`);
+      ends.add(lock.signal.aborted);
+      world.discard();
+    }
+    t.is(ends.size, 2);
+  },
+);
 
-soak('a client that never runs again loses 10,000 locks', async (t) => {
+soak('all 10,000 locks of a client that never runs again are released', async (t) => {
   const { a, pass, finish, held } = await open();
   const locks: Lock[] = [];
   while (locks.length < 10_000) {

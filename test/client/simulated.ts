@@ -1,4 +1,7 @@
-/** Real clients and real nodes on one thread, under virtual time. */
+/**
+ * Provides `Simulated`, a cluster of real nodes and clients that runs on one thread in virtual
+ * time.
+ */
 import type { Client } from '../../src/client/client.js';
 import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
 import type { ScenarioOptions } from '../../src/lab/sim/scenario.js';
@@ -39,7 +42,7 @@ export class Simulated extends SimulatedCluster implements Disposable {
     for (const node of this.nodes) node.start();
   }
 
-  /** It can look into the memory of the nodes. */
+  /** A client that can read the nodes' shared memory. */
   get reader(): Client {
     return this.clients[0]?.store as Client;
   }
@@ -83,7 +86,7 @@ export class Simulated extends SimulatedCluster implements Disposable {
     return this.run(new Promise((resolve) => this.time.setTimer(ms, resolve)));
   }
 
-  /** Sets a key again and again, until so many bytes are written. */
+  /** Overwrites a key repeatedly until this many bytes have been written. */
   async churn(key: string, byteLength: number): Promise<void> {
     for (let left = byteLength; left > 0; left -= 64 * kibi) {
       await this.run(this.writer.set(key, new Uint8Array(64 * kibi)));

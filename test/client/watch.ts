@@ -1,11 +1,11 @@
-/** A promise whose state a test can look at whenever it likes. */
+/** Provides `watch()`, which lets a test inspect a promise's state synchronously. */
 import { isRaftError } from '../../src/base/errors.js';
 
 export interface Watched<T> {
   state: 'pending' | 'done' | 'failed';
   value: T | undefined;
   error: unknown;
-  /** `RAFT_TIMEOUT unknown`, `done`, `pending`: how it stands, in short. */
+  /** The state as a short string, such as `pending`, `done` or `RAFT_TIMEOUT unknown`. */
   readonly summary: string;
 }
 

@@ -1,3 +1,4 @@
+/** Tests the basics of a real cluster: elections, reads and writes, events, status and waits. */
 import { setEnvironmentData } from 'node:worker_threads';
 import { createCluster } from '../../src/index.js';
 import { soak, test } from '../support/soak.js';
@@ -22,61 +23,70 @@ test.serial('three nodes elect a leader and serve set and get at each of them', 
   t.is(await cluster.get('nobody wrote this'), undefined);
 });
 
-soak('no election timeout passes at the start, nor when the leader has died', async (t) => {
-  await using cluster = await createCluster({
-    electionTimeout: { minMs: 600_000, maxMs: 1_200_000 },
-  });
-  const patient = { timeoutMs: 60_000 };
+soak(
+  'a leader is elected without waiting for the election timeout, both at startup and after a crash',
+  async (t) => {
+    await using cluster = await createCluster({
+      electionTimeout: { minMs: 600_000, maxMs: 1_200_000 },
+    });
+    const patient = { timeoutMs: 60_000 };
 
-  await cluster.set('k', 'at the start', patient);
-  await cluster.crash(await cluster.waitForLeader(), { restart: false });
+    await cluster.set('k', 'at the start', patient);
+    await cluster.crash(await cluster.waitForLeader(), { restart: false });
 
-  t.is(await cluster.get('k', patient), 'at the start');
-});
+    t.is(await cluster.get('k', patient), 'at the start');
+  },
+);
 
-test.serial('delete, cas, setMany and getMany say what they did', async (t) => {
-  await using cluster = await createCluster({ ...quick, threads: 0 });
+test.serial(
+  'cas and delete report whether they took effect, and setMany and getMany round-trip values',
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, threads: 0 });
 
-  t.true((await cluster.cas('k', undefined, 1)).succeeded);
-  t.false((await cluster.cas('k', undefined, 2)).succeeded);
-  t.true((await cluster.cas('k', 1, 2)).succeeded);
-  t.is(await cluster.get('k'), 2);
-  t.true((await cluster.delete('k')).existed);
-  t.false((await cluster.delete('k')).existed);
-  t.true((await cluster.cas('lock', undefined, 'mine')).succeeded);
-  t.false((await cluster.cas('lock', 'yours', undefined)).succeeded);
-  t.true((await cluster.cas('lock', 'mine', undefined)).succeeded);
-  t.true((await cluster.cas('lock', undefined, 'yours')).succeeded);
+    t.true((await cluster.cas('k', undefined, 1)).succeeded);
+    t.false((await cluster.cas('k', undefined, 2)).succeeded);
+    t.true((await cluster.cas('k', 1, 2)).succeeded);
+    t.is(await cluster.get('k'), 2);
+    t.true((await cluster.delete('k')).existed);
+    t.false((await cluster.delete('k')).existed);
+    t.true((await cluster.cas('lock', undefined, 'mine')).succeeded);
+    t.false((await cluster.cas('lock', 'yours', undefined)).succeeded);
+    t.true((await cluster.cas('lock', 'mine', undefined)).succeeded);
+    t.true((await cluster.cas('lock', undefined, 'yours')).succeeded);
 
-  const first = await cluster.setMany([
-    ['a', 'one'],
-    ['b', new Map([['x', 1n]])],
-    ['c', new Uint8Array([1, 2, 3])],
-  ]);
-  t.true(first.index > 0);
-  t.deepEqual(await cluster.getMany(['a', 'b', 'c', 'd']), [
-    'one',
-    new Map([['x', 1n]]),
-    new Uint8Array([1, 2, 3]),
-    undefined,
-  ]);
-});
+    const first = await cluster.setMany([
+      ['a', 'one'],
+      ['b', new Map([['x', 1n]])],
+      ['c', new Uint8Array([1, 2, 3])],
+    ]);
+    t.true(first.index > 0);
+    t.deepEqual(await cluster.getMany(['a', 'b', 'c', 'd']), [
+      'one',
+      new Map([['x', 1n]]),
+      new Uint8Array([1, 2, 3]),
+      undefined,
+    ]);
+  },
+);
 
 for (const size of [1, 2, 5, 7]) {
-  soak(`a cluster of ${size} serves, and all replicas end with one digest`, async (t) => {
-    await using cluster = await createCluster({ ...quick, size });
+  soak(
+    `a ${size}-node cluster serves writes, and all replicas converge to the same digest`,
+    async (t) => {
+      await using cluster = await createCluster({ ...quick, size });
 
-    await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.set(`k${at % 50}`, at)));
-    const { lastApplied, digest } = await cluster.waitForConverged();
+      await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.set(`k${at % 50}`, at)));
+      const { lastApplied, digest } = await cluster.waitForConverged();
 
-    t.true(lastApplied > 0);
-    const inspections = await Promise.all(cluster.nodes.map((node) => cluster.inspect(node)));
-    t.deepEqual(new Set(inspections.map((seen) => seen.digest)), new Set([digest]));
-    t.deepEqual(new Set(inspections.map(({ keys }) => keys)), new Set([50]));
-  });
+      t.true(lastApplied > 0);
+      const inspections = await Promise.all(cluster.nodes.map((node) => cluster.inspect(node)));
+      t.deepEqual(new Set(inspections.map((seen) => seen.digest)), new Set([digest]));
+      t.deepEqual(new Set(inspections.map(({ keys }) => keys)), new Set([50]));
+    },
+  );
 }
 
-test.serial('weaker reads are served when asked for by name', async (t) => {
+test.serial("reads with the consistency 'lease' or 'stale' return the written value", async (t) => {
   await using cluster = await createCluster({ ...quick, threads: 0 });
   const { index } = await cluster.set('k', 'v');
   await cluster.waitForApplied(index);
@@ -88,44 +98,50 @@ test.serial('weaker reads are served when asked for by name', async (t) => {
   }
 });
 
-test.serial('leadership goes where it is sent (dissertation §3.10)', async (t) => {
-  await using cluster = await createCluster({ ...quick, threads: 0 });
-  const leader = await cluster.waitForLeader();
-  await cluster.set('k', 1);
-  const target = cluster.nodes.find((node) => node !== leader) as string;
+test.serial(
+  'transferLeadership() makes the named node the leader (dissertation §3.10)',
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, threads: 0 });
+    const leader = await cluster.waitForLeader();
+    await cluster.set('k', 1);
+    const target = cluster.nodes.find((node) => node !== leader) as string;
 
-  await cluster.transferLeadership(target);
+    await cluster.transferLeadership(target);
 
-  t.is(cluster.leaderId, target);
-  await cluster.set('k', 2);
-  t.is(await cluster.get('k'), 2);
-  await t.throwsAsync(cluster.transferLeadership('n9'), { code: 'RAFT_UNKNOWN_NODE' });
-});
+    t.is(cluster.leaderId, target);
+    await cluster.set('k', 2);
+    t.is(await cluster.get('k'), 2);
+    await t.throwsAsync(cluster.transferLeadership('n9'), { code: 'RAFT_UNKNOWN_NODE' });
+  },
+);
 
-test.serial('events report what happens to a node, in order', async (t) => {
-  // On a busy machine a thread may take longer to end than a short election timeout.
-  await using cluster = await createCluster({
-    electionTimeout: { minMs: 10_000, maxMs: 20_000 },
-  });
-  const leader = await cluster.waitForLeader();
-  const seen: string[] = [];
-  using _ = cluster.onAny((event) => {
-    seen.push('nodeId' in event ? `${event.kind} ${event.nodeId}` : event.kind);
-  });
+test.serial(
+  'a leader crash emits node-down, followed by leader-elected and node-started',
+  async (t) => {
+    // On a busy machine a thread may take longer to end than a short election timeout.
+    await using cluster = await createCluster({
+      electionTimeout: { minMs: 10_000, maxMs: 20_000 },
+    });
+    const leader = await cluster.waitForLeader();
+    const seen: string[] = [];
+    using _ = cluster.onAny((event) => {
+      seen.push('nodeId' in event ? `${event.kind} ${event.nodeId}` : event.kind);
+    });
 
-  const elected = cluster.once('leader-elected', { when: ({ nodeId }) => nodeId !== leader });
-  const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === leader });
-  await cluster.crash(await cluster.waitForLeader());
-  const { nodeId, term } = await elected;
-  const { incarnation } = await back;
+    const elected = cluster.once('leader-elected', { when: ({ nodeId }) => nodeId !== leader });
+    const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === leader });
+    await cluster.crash(await cluster.waitForLeader());
+    const { nodeId, term } = await elected;
+    const { incarnation } = await back;
 
-  t.not(nodeId, leader);
-  t.true(term > 1);
-  t.is(incarnation, 2);
-  t.true(seen.includes(`node-down ${leader}`));
-  t.true(seen.indexOf(`leader-elected ${nodeId}`) > seen.indexOf(`node-down ${leader}`));
-  t.true(seen.indexOf(`node-started ${leader}`) > seen.indexOf(`node-down ${leader}`));
-});
+    t.not(nodeId, leader);
+    t.true(term > 1);
+    t.is(incarnation, 2);
+    t.true(seen.includes(`node-down ${leader}`));
+    t.true(seen.indexOf(`leader-elected ${nodeId}`) > seen.indexOf(`node-down ${leader}`));
+    t.true(seen.indexOf(`node-started ${leader}`) > seen.indexOf(`node-down ${leader}`));
+  },
+);
 
 test.serial('status shows a paused node, and metrics count what happened @slow', async (t) => {
   await using cluster = await createCluster(quick);
@@ -146,8 +162,8 @@ test.serial('status shows a paused node, and metrics count what happened @slow',
   t.true(metrics.rssBytes > 0);
 });
 
-test.serial('a node that was started again does not pass for the leader that it was', async (t) => {
-  // Longer than it takes to look: only a tick, or mail, makes a node show what it is.
+test.serial('status() does not show a restarted node as the leader of its old term', async (t) => {
+  // A node publishes its role only on a tick or a message, so slow ticks would expose a stale role.
   const slow = { tickMs: 200, heartbeatMs: 200, electionTimeout: { minMs: 400, maxMs: 600 } };
   await using cluster = await createCluster({ ...slow, size: 1 });
   await cluster.waitForLeader();
@@ -161,7 +177,7 @@ test.serial('a node that was started again does not pass for the leader that it 
 });
 
 test.serial(
-  'waiting for what was applied wants a node that runs, and one that exists',
+  'waitForApplied() rejects an unknown node, and times out if no node is running',
   async (t) => {
     await using cluster = await createCluster({ ...quick, threads: 0 });
     const { index } = await cluster.set('k', 1);
@@ -193,7 +209,7 @@ soak('a leadership transfer times out on schedule even if the leader hangs', asy
   }`;
   const gate = new Int32Array(new SharedArrayBuffer(4));
   setEnvironmentData('stands still', gate);
-  // Nobody else is elected while it stands still.
+  // The long timeout prevents an election while the leader hangs.
   const electionTimeout = { minMs: 600_000, maxMs: 1_200_000 };
   const stateMachine = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
   await using cluster = await createCluster({ electionTimeout, stateMachine });

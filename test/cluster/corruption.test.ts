@@ -1,4 +1,7 @@
-/** Replicas that differ are noticed while the cluster runs. */
+/**
+ * Tests the corruption check, which periodically compares hashes of the nodes' data, and stops a
+ * node that has diverged from the majority.
+ */
 import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
@@ -18,7 +21,9 @@ function optionsOf(others: object = {}) {
   };
 }
 
-/** Makes some nodes wrong, the leader first. Writes until there are so many events. */
+/**
+ * Makes `wrong` nodes diverge, starting with the leader, and writes until `events` are reported.
+ */
 async function damage(cluster: Cluster, { wrong, events, isStopped = true }) {
   const seen = [];
   // While the digests of sound nodes are late, a difference is first reported without a majority.
@@ -28,23 +33,26 @@ async function damage(cluster: Cluster, { wrong, events, isStopped = true }) {
   return seen;
 }
 
-test.serial('a leader that differs serves nothing, until it is replaced', async (t) => {
-  await using cluster = await createCluster(optionsOf());
-  const node = await cluster.waitForLeader();
+test.serial(
+  'a diverged leader is stopped, serves no reads and cannot restart, but can be replaced',
+  async (t) => {
+    await using cluster = await createCluster(optionsOf());
+    const node = await cluster.waitForLeader();
 
-  const [event] = await damage(cluster, { wrong: 1, events: 1 });
+    const [event] = await damage(cluster, { wrong: 1, events: 1 });
 
-  t.like(event, { nodeId: node, isStopped: true });
-  t.is(await cluster.query('sum'), 0);
-  await t.throwsAsync(cluster.get('writes', { node, consistency: 'stale', timeoutMs: 100 }));
-  await t.throwsAsync(cluster.restart(node), { code: 'RAFT_STORAGE_CORRUPT' });
-  t.true((await cluster.prometheus()).includes(`balsa_node_diverged{node="${node}"} 1`));
-  await cluster.replaceNode(node);
-  await cluster.waitForConverged();
-  t.is((await cluster.metrics()).divergedNodes, 0);
-});
+    t.like(event, { nodeId: node, isStopped: true });
+    t.is(await cluster.query('sum'), 0);
+    await t.throwsAsync(cluster.get('writes', { node, consistency: 'stale', timeoutMs: 100 }));
+    await t.throwsAsync(cluster.restart(node), { code: 'RAFT_STORAGE_CORRUPT' });
+    t.true((await cluster.prometheus()).includes(`balsa_node_diverged{node="${node}"} 1`));
+    await cluster.replaceNode(node);
+    await cluster.waitForConverged();
+    t.is((await cluster.metrics()).divergedNodes, 0);
+  },
+);
 
-test.serial('two of five nodes that differ are both stopped', async (t) => {
+test.serial('two diverged nodes out of five are both stopped', async (t) => {
   await using cluster = await createCluster(optionsOf({ size: 5 }));
 
   await damage(cluster, { wrong: 2, events: 2 });
@@ -54,7 +62,7 @@ test.serial('two of five nodes that differ are both stopped', async (t) => {
 });
 
 test.serial(
-  'a start finds a stored difference, and the node stays out until a rebuild @slow',
+  'a divergence on disk is detected at startup, and the node stays down until it is rebuilt @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     const options = optionsOf({ dataDir, corruptionCheckMs: 0 });
@@ -86,7 +94,7 @@ test.serial(
 );
 
 test.serial(
-  'without a majority for one state all nodes are reported, and go on @slow',
+  'if no majority agrees on one state, all nodes are reported as diverged but keep running @slow',
   async (t) => {
     const [dataDir, file] = [directoryOf(t), join(directoryOf(t), 'export')];
     await using cluster = await createCluster(optionsOf({ dataDir }));
@@ -105,23 +113,30 @@ test.serial(
   },
 );
 
-test.serial('compaction, restarts, snapshots and a new node cause no alarm @slow', async (t) => {
-  await using cluster = await createCluster(
-    optionsOf({ entryBytesMax: 2 ** 17, checkpointBytes: 2 ** 19 }),
-  );
-  let writes = 0;
-  const steps = [() => cluster.restart('n2'), () => cluster.addNode(), () => cluster.restart('n1')];
+test.serial(
+  'compaction, restarts, snapshots and a new node cause no false alarm @slow',
+  async (t) => {
+    await using cluster = await createCluster(
+      optionsOf({ entryBytesMax: 2 ** 17, checkpointBytes: 2 ** 19 }),
+    );
+    let writes = 0;
+    const steps = [
+      () => cluster.restart('n2'),
+      () => cluster.addNode(),
+      () => cluster.restart('n1'),
+    ];
 
-  for (const step of [() => {}, ...steps]) {
-    await step();
-    const { corruptionChecks } = await cluster.metrics();
-    while ((await cluster.metrics()).corruptionChecks < corruptionChecks + 3) {
-      const { revision } = await cluster.set(`${++writes % 50}`, 'x'.repeat(20_000), {
-        ttlMs: 200,
-      });
-      await cluster.compact(revision);
+    for (const step of [() => {}, ...steps]) {
+      await step();
+      const { corruptionChecks } = await cluster.metrics();
+      while ((await cluster.metrics()).corruptionChecks < corruptionChecks + 3) {
+        const { revision } = await cluster.set(`${++writes % 50}`, 'x'.repeat(20_000), {
+          ttlMs: 200,
+        });
+        await cluster.compact(revision);
+      }
     }
-  }
 
-  t.is((await cluster.metrics()).divergedNodes, 0);
-});
+    t.is((await cluster.metrics()).divergedNodes, 0);
+  },
+);

@@ -1,4 +1,4 @@
-/** Draws the rounds of a generated actor program: messages, bursts and faults. */
+/** Generates the random steps of each round of an actor program: messages, bursts and faults. */
 import type { Dice } from '../../generated/dice.js';
 import type { Send } from '../fixtures/party.js';
 

@@ -50,18 +50,21 @@ async function withScript(t: ExecutionContext, script: string): Promise<Ended & 
 
 const version = `if [ "$1" = --version ]; then echo 'etcd Version: 9.9.9'; exit; fi`;
 
-test.serial('where etcd is not installed the comparison is skipped, with a word', async (t) => {
-  const env = { PATH: folderFor(t) };
-  const [text, json] = await Promise.all([
-    balsa(['bench', 'etcd'], { env }),
-    balsa(['bench', 'etcd', '--json'], { env }),
-  ]);
+test.serial(
+  'if etcd is not installed, bench etcd prints why it was skipped and exits with code 0',
+  async (t) => {
+    const env = { PATH: folderFor(t) };
+    const [text, json] = await Promise.all([
+      balsa(['bench', 'etcd'], { env }),
+      balsa(['bench', 'etcd', '--json'], { env }),
+    ]);
 
-  const why = 'etcd is not installed. On Debian, run "apt-get install etcd-server".';
-  t.deepEqual(text, { exitCode: 0, stdout: `skipped: ${why}\n`, stderr: '' });
-  t.is(json.exitCode, 0);
-  t.deepEqual(JSON.parse(json.stdout), { skipped: why });
-});
+    const why = 'etcd is not installed. On Debian, run "apt-get install etcd-server".';
+    t.deepEqual(text, { exitCode: 0, stdout: `skipped: ${why}\n`, stderr: '' });
+    t.is(json.exitCode, 0);
+    t.deepEqual(JSON.parse(json.stdout), { skipped: why });
+  },
+);
 
 test.serial('balsa bench report says that etcd was not measured, and why', async (t) => {
   const file = join(folderFor(t), 'benchmarks.md');
@@ -85,76 +88,88 @@ test.serial('an etcd that cannot be run is distinguished from one that is missin
   t.regex(ended.stderr, /^balsa: Cannot run etcd: .*no such luck\n$/);
 });
 
-test.serial('a member that does not start is named, with what it said', async (t) => {
-  const ended = await withScript(t, `${version}; echo 'panic: no room'; echo main.go:28; exit 3`);
+test.serial(
+  'if an etcd member fails to start, the error names the member and quotes its output',
+  async (t) => {
+    const ended = await withScript(t, `${version}; echo 'panic: no room'; echo main.go:28; exit 3`);
 
-  t.is(ended.exitCode, 1);
-  t.is(ended.stdout, '');
-  t.regex(
-    ended.stderr,
-    /^balsa: etcd member m\d exited unexpectedly \(exit code 3\): panic: no room\n$/,
-  );
-});
+    t.is(ended.exitCode, 1);
+    t.is(ended.stdout, '');
+    t.regex(
+      ended.stderr,
+      /^balsa: etcd member m\d exited unexpectedly \(exit code 3\): panic: no room\n$/,
+    );
+  },
+);
 
-test.serial('ports that somebody took meanwhile are tried anew, three times', async (t) => {
-  const words = `echo "$PWD $6" >> "$SEEN"; echo 'bind: address already in use'`;
-  const script = `${version}; ${words}; exit 1`;
-  const ended = await withScript(t, script);
+test.serial(
+  "if etcd's ports are already in use, the start is attempted three times with different ports",
+  async (t) => {
+    const words = `echo "$PWD $6" >> "$SEEN"; echo 'bind: address already in use'`;
+    const script = `${version}; ${words}; exit 1`;
+    const ended = await withScript(t, script);
 
-  t.is(ended.exitCode, 1);
-  t.regex(
-    ended.stderr,
-    /^balsa: etcd member m\d exited unexpectedly \(exit code 1\): bind: address already in use\n$/,
-  );
-  // The end of one member is that of the others, which may have said nothing yet.
-  const tries = [...ended.seen.matchAll(/\/([123])\/m\d (\S+)$/gm)];
-  t.deepEqual([...new Set(tries.map(([, attempt]) => attempt))].sort(), ['1', '2', '3']);
-  t.is(new Set(tries.map(([, , url]) => url)).size, tries.length, ended.seen);
-});
+    t.is(ended.exitCode, 1);
+    t.regex(
+      ended.stderr,
+      /^balsa: etcd member m\d exited unexpectedly \(exit code 1\): bind: address already in use\n$/,
+    );
+    // When one member exits, the others are stopped, possibly before they have written anything.
+    const tries = [...ended.seen.matchAll(/\/([123])\/m\d (\S+)$/gm)];
+    t.deepEqual([...new Set(tries.map(([, attempt]) => attempt))].sort(), ['1', '2', '3']);
+    t.is(new Set(tries.map(([, , url]) => url)).size, tries.length, ended.seen);
+  },
+);
 
-test.serial('variables of etcd in the environment are not for this cluster', async (t) => {
-  const script = `${version}; env | grep ^ETCD_ >> "$SEEN"; exit 1`;
-  process.env['ETCD_DATA_DIR'] = '/elsewhere';
-  t.teardown(() => {
-    delete process.env['ETCD_DATA_DIR'];
-  });
+test.serial(
+  "ETCD_* environment variables are not passed on to the benchmark's etcd members",
+  async (t) => {
+    const script = `${version}; env | grep ^ETCD_ >> "$SEEN"; exit 1`;
+    process.env['ETCD_DATA_DIR'] = '/elsewhere';
+    t.teardown(() => {
+      delete process.env['ETCD_DATA_DIR'];
+    });
 
-  t.is((await withScript(t, script)).seen, '');
-});
+    t.is((await withScript(t, script)).seen, '');
+  },
+);
 
-withEtcd('balsa and etcd are measured in turn, and all their writes are there', async (t) => {
-  const folder = folderFor(t);
-  const args = ['etcd', '--data-dir', folder, '--seconds', '0.5', '--keys', '500'];
+withEtcd(
+  'bench etcd measures both systems, reports their ratios, and verifies that no write was lost',
+  async (t) => {
+    const folder = folderFor(t);
+    const args = ['etcd', '--data-dir', folder, '--seconds', '0.5', '--keys', '500'];
 
-  const { exitCode, stdout, stderr } = await balsa(['bench', ...args, '--json']);
+    const { exitCode, stdout, stderr } = await balsa(['bench', ...args, '--json']);
 
-  t.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });
-  const { cases, config, disk, etcd, verified } = JSON.parse(stdout);
-  t.like(config, { nodes: 3, outstanding: [64, 1_024], keys: 500, dataDir: folder });
-  t.regex(etcd.version, /^\d+\.\d+/);
-  t.is(etcd.generator, await h2loadVersion());
-  t.true(disk.syncMicros.p50 > 0);
-  t.deepEqual(
-    cases.map(({ outstanding }: { outstanding: number }) => outstanding),
-    [64, 1_024],
-  );
-  for (const one of cases) {
-    const { balsa: ours, etcd: theirs } = one;
-    t.deepEqual([ours.errors, theirs.errors], [{}, {}]);
-    t.is(ours.writesPerSecond.count, 5);
-    t.is(theirs.writesPerSecond.count, 5);
-    // A machine that is busy with others may get nothing done in so short a time.
-    const speed = theirs.writesPerSecond.median;
-    t.is('ratio' in one, speed > 0);
-    if (speed > 0) t.true(Math.abs(one.ratio - ours.writesPerSecond.median / speed) <= 0.001);
-    const p99 = theirs.latencyMicros.p99;
-    t.is('p99Ratio' in one, p99 > 0);
-    if (p99 > 0) t.true(Math.abs(one.p99Ratio - ours.latencyMicros.p99 / p99) <= 0.001);
-  }
-  t.like(verified, { lost: 0, ghosts: 0, digestsEqual: true });
-  t.true(verified.acknowledged > 0 && etcd.acknowledged > 0 && etcd.done >= etcd.acknowledged);
-  t.deepEqual(readdirSync(folder), []);
-});
+    t.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });
+    const { cases, config, disk, etcd, verified } = JSON.parse(stdout);
+    t.like(config, { nodes: 3, outstanding: [64, 1_024], keys: 500, dataDir: folder });
+    t.regex(etcd.version, /^\d+\.\d+/);
+    t.is(etcd.generator, await h2loadVersion());
+    t.true(disk.syncMicros.p50 > 0);
+    t.deepEqual(
+      cases.map(({ outstanding }: { outstanding: number }) => outstanding),
+      [64, 1_024],
+    );
+    for (const one of cases) {
+      const { balsa: ours, etcd: theirs } = one;
+      t.deepEqual([ours.errors, theirs.errors], [{}, {}]);
+      t.is(ours.writesPerSecond.count, 5);
+      t.is(theirs.writesPerSecond.count, 5);
+      // On a busy machine, etcd may complete no writes in such a short time.
+      const speed = theirs.writesPerSecond.median;
+      t.is('ratio' in one, speed > 0);
+      if (speed > 0) t.true(Math.abs(one.ratio - ours.writesPerSecond.median / speed) <= 0.001);
+      const p99 = theirs.latencyMicros.p99;
+      t.is('p99Ratio' in one, p99 > 0);
+      if (p99 > 0) t.true(Math.abs(one.p99Ratio - ours.latencyMicros.p99 / p99) <= 0.001);
+    }
+    t.like(verified, { lost: 0, ghosts: 0, digestsEqual: true });
+    t.true(verified.acknowledged > 0 && etcd.acknowledged > 0 && etcd.done >= etcd.acknowledged);
+    t.deepEqual(readdirSync(folder), []);
+  },
+);
 
 /** Runs the comparison with a real etcd, and a script in the place of h2load. */
 async function withH2load(t: ExecutionContext, script: string): Promise<Ended> {
@@ -174,13 +189,16 @@ async function withH2load(t: ExecutionContext, script: string): Promise<Ended> {
   return ended;
 }
 
-withEtcd('what was acknowledged has to be in etcd', async (t) => {
-  const { exitCode, stdout, stderr } = await withH2load(t, 'FAILED=0');
+withEtcd(
+  'the benchmark fails if etcd applied fewer writes than the load generator reports as acknowledged',
+  async (t) => {
+    const { exitCode, stdout, stderr } = await withH2load(t, 'FAILED=0');
 
-  t.is(exitCode, 1);
-  t.regex(stderr, /^balsa: etcd acknowledged \d+ writes but applied only 0\.\n$/);
-  t.like(JSON.parse(stdout).etcd, { done: 0 });
-});
+    t.is(exitCode, 1);
+    t.regex(stderr, /^balsa: etcd acknowledged \d+ writes but applied only 0\.\n$/);
+    t.like(JSON.parse(stdout).etcd, { done: 0 });
+  },
+);
 
 withEtcd('the comparison is aborted if h2load or its requests fail', async (t) => {
   const broken = await withH2load(t, 'echo no such option >&2; exit 1');
@@ -200,7 +218,7 @@ interface InTheMiddle extends Running {
   readonly members: ReadonlyMap<string, number>;
 }
 
-/** A comparison that has begun to put load on both. */
+/** Starts a comparison and waits until it generates load. */
 async function inTheMiddle(t: ExecutionContext): Promise<InTheMiddle> {
   const folder = folderFor(t);
   const args = ['bench', 'etcd', '--data-dir', folder, '--seconds', '40', '--json'];
@@ -212,7 +230,7 @@ async function inTheMiddle(t: ExecutionContext): Promise<InTheMiddle> {
   return { ...running, folder, members };
 }
 
-/** The processes of etcd that work in a folder, by their names. */
+/** Returns the ids of the etcd processes that run in a folder, by member name. */
 function membersIn(folder: string): Map<string, number> {
   const found = new Map<string, number>();
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
@@ -221,18 +239,18 @@ function membersIn(folder: string): Map<string, number> {
       const isHere = readlinkSync(`/proc/${pid}/cwd`).startsWith(folder);
       if (isHere && words[0] === 'etcd') found.set(words[2] ?? '', Number(pid));
     } catch {
-      // It has ended meanwhile.
+      // The process has exited in the meantime.
     }
   }
   return found;
 }
 
-/** A connection of a client to a member, which closes when the member ends. */
+/** Opens a client connection to a member. It closes when the member exits. */
 async function connectionTo(pid: number): Promise<Socket> {
   const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
   const url = new URL(words[words.indexOf('--listen-client-urls') + 1] ?? '');
   const socket = connect(Number(url.port), url.hostname);
-  // The end of a member may reset it.
+  // The connection may be reset when the member exits.
   socket.on('error', () => {}).resume();
   await once(socket, 'connect');
   return socket;
@@ -262,7 +280,7 @@ withEtcd('a killed member aborts the comparison with an error that names it', as
   t.deepEqual(readdirSync(running.folder), []);
 });
 
-withEtcd('even kill -9 of balsa leaves no member behind', async (t) => {
+withEtcd('killing balsa with SIGKILL leaves no etcd member running', async (t) => {
   const running = await inTheMiddle(t);
 
   const connections = await Promise.all([...running.members.values()].map(connectionTo));
@@ -271,7 +289,7 @@ withEtcd('even kill -9 of balsa leaves no member behind', async (t) => {
   running.process.kill('SIGKILL');
   await running.ended;
 
-  // They are ended by the pipe that closed with it, each by itself.
+  // Each member exits when its pipe to the killed process closes.
   await Promise.all(ends);
   t.is(membersIn(running.folder).size, 0);
 });

@@ -1,4 +1,4 @@
-/** What the result of every benchmark must have. */
+/** Assertions that apply to the JSON result of every benchmark. */
 import type { ExecutionContext } from 'ava';
 import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
 import type { Ended } from '../balsa.js';
@@ -7,7 +7,7 @@ export function missing(names: string, part: object): string[] {
   return names.split(' ').filter((name) => !(name in part));
 }
 
-/** Checks how a run with `--json` has ended. */
+/** Asserts that a `--json` run succeeded and reported its options and valid figures. */
 export function checkFigures(t: ExecutionContext, benchmark: Benchmark, ended: Ended): void {
   t.like(ended, { exitCode: 0, stderr: '' });
   const report = JSON.parse(ended.stdout);

@@ -1,4 +1,6 @@
-/** The benchmarks of failures and recovery take the network flags of plain `balsa bench`. */
+/**
+ * Tests that the failure and recovery benchmarks support the network flags of plain `balsa bench`.
+ */
 import { soak, test } from '../../support/soak.js';
 import { balsaHere } from '../in-process.js';
 
@@ -30,17 +32,20 @@ for (const [flags, timeOf] of Object.entries(benchmarks)) {
   });
 }
 
-test.serial('a network on which a failover cannot be measured is refused', async (t) => {
-  const refused = {
-    '--delay-ms 200': /too short.* add --election-timeout-ms \d+/,
-    '--pair-delay-ms n4=1': /unknown node 'n4'/,
-    '--heartbeat-ms 100': /more than half of the election timeout/,
-    '--bytes-per-second 20000': /carries about \d+ writes per second, but --rate is 5000/,
-  };
-  for (const [flags, says] of Object.entries(refused)) {
-    const { exitCode, stderr } = await bench(`failover ${flags}`);
+test.serial(
+  'bench failover rejects network flags with which no failover can be measured, and explains why',
+  async (t) => {
+    const refused = {
+      '--delay-ms 200': /too short.* add --election-timeout-ms \d+/,
+      '--pair-delay-ms n4=1': /unknown node 'n4'/,
+      '--heartbeat-ms 100': /more than half of the election timeout/,
+      '--bytes-per-second 20000': /carries about \d+ writes per second, but --rate is 5000/,
+    };
+    for (const [flags, says] of Object.entries(refused)) {
+      const { exitCode, stderr } = await bench(`failover ${flags}`);
 
-    t.is(exitCode, 2, flags);
-    t.regex(stderr, says);
-  }
-});
+      t.is(exitCode, 2, flags);
+      t.regex(stderr, says);
+    }
+  },
+);

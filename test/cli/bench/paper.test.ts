@@ -1,4 +1,7 @@
-/** The chapter of the report on the Raft paper. */
+/**
+ * Tests the chapter of `balsa report` that repeats the election experiment of the Raft paper and
+ * compares the results with Diego Ongaro's.
+ */
 import test from 'ava';
 import type { ExperimentContext } from '../../../src/cli/report/chapter.js';
 import { cumulative, distributionPlot } from '../../../src/cli/report/paper/distributions.js';
@@ -19,7 +22,7 @@ function laboratory(signal = new AbortController().signal): ExperimentContext {
   };
 }
 
-test('the chapter on the paper has its figures and four plots, and repeats @slow', async (t) => {
+test("the chapter contains the paper's figures and four plots, and is identical for the same seed @slow", async (t) => {
   const chapter = await paper(laboratory());
 
   const page = `${chapter.sentence}${chapter.body}${chapter.appendix.body}`;
@@ -31,7 +34,7 @@ test('the chapter on the paper has its figures and four plots, and repeats @slow
   t.is(String((await paper(laboratory())).body), String(chapter.body));
 });
 
-test('an interruption stops the trials', async (t) => {
+test('an aborted signal stops the trials with its reason', async (t) => {
   await t.throwsAsync(paper(laboratory(AbortSignal.abort(new Error('stop')))), { message: 'stop' });
 });
 
@@ -54,7 +57,7 @@ test("the report lists our quantiles next to Ongaro's, and names the ranges that
   t.regex(fitSummary(all).sentence, /differ at 25–50 ms, .* and 150–300 ms/);
 });
 
-test("a plot marks Ongaro's quantiles in the colour of the matching curve", (t) => {
+test("a plot marks Ongaro's quantiles in the color of the matching curve", (t) => {
   const { series } = distributionPlot(uniformRun([20]), 'randomness', 'without PreVote');
 
   const marks = series.find(({ name }) => name === 'Ongaro 150–155');
@@ -63,14 +66,14 @@ test("a plot marks Ongaro's quantiles in the colour of the matching curve", (t) 
   t.deepEqual(marks.points[2], { x: 287.3, y: 0.5 });
 });
 
-test('a run in which no assumption matters draws no conclusion', (t) => {
+test('if all variants of the experiment have the same results, the findings claim no difference', (t) => {
   const text = findingsOf(uniformRun([20])).join(' ');
 
   t.regex(text, /1 of 1 trial elected a leader/);
   t.notRegex(text, /closer to|a later term/);
 });
 
-test('trials that were given up keep a distribution below 100 %', (t) => {
+test('trials that never elected a leader keep the cumulative distribution below 100%', (t) => {
   const never = Number.POSITIVE_INFINITY;
   const pointsOf = (times: number[]) => cumulative(times).map(({ x, y }) => `${x} ${y}`);
 

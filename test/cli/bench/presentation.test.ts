@@ -1,3 +1,7 @@
+/**
+ * Tests the tables, CSV, plots and notes that `balsa bench` produces for a parameter sweep. A point
+ * is one combination of the swept parameters.
+ */
 import test from 'ava';
 import { aggregateRuns } from '../../../benchmarks/cluster/aggregated-runs.js';
 import { notesOf } from '../../../benchmarks/cluster/notes.js';

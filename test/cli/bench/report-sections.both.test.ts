@@ -17,7 +17,7 @@ const etcdFile = process.env['PATH']
   .find(existsSync);
 const withEtcd = needing(etcdFile, soak);
 
-/** The page that `balsa bench report` writes for these words. */
+/** Returns the page that `balsa bench report` writes for these arguments. */
 async function reportOf(t: ExecutionContext, words: string): Promise<string> {
   const file = join(directoryOf(t), 'benchmarks.md');
   const args = ['bench', 'report', ...words.split(' '), '--runs', '1', '--out', file];
@@ -34,14 +34,17 @@ soak('bench report passes --kills on to failover', async (t) => {
   t.regex(page, /\n\| 5 nodes \| 1 \|.*`balsa bench failover --nodes 5 --kills 1` \|/);
 });
 
-soak('bench report has the sections sync, snapshot and memory', async (t) => {
-  const page = await reportOf(t, 'sync snapshot memory --seconds 0.1');
+soak(
+  'bench report writes the sync, snapshot and memory sections when they are named',
+  async (t) => {
+    const page = await reportOf(t, 'sync snapshot memory --seconds 0.1');
 
-  t.regex(page, /\| through the thread pool \|.*\n\n.* Run `balsa bench sync --seconds 0.1`/);
-  t.regex(page, /\| a restore ends \|[^#]* Run `balsa bench pauses --keys 10000 --rounds 1`/);
-  t.regex(page, /\| at the start \| peak \|/);
-  t.regex(page, / MiB \|\n\n.* Run `balsa bench --no-baseline --seconds 0.6`/);
-});
+    t.regex(page, /\| through the thread pool \|.*\n\n.* Run `balsa bench sync --seconds 0.1`/);
+    t.regex(page, /\| a restore ends \|[^#]* Run `balsa bench pauses --keys 10000 --rounds 1`/);
+    t.regex(page, /\| at the start \| peak \|/);
+    t.regex(page, / MiB \|\n\n.* Run `balsa bench --no-baseline --seconds 0.6`/);
+  },
+);
 
 const longSections = {
   sizes: 'sizes --seconds 0.1',
@@ -74,7 +77,7 @@ test.serial('bench restart accepts 448 MiB of values, and no more', async (t) =>
   t.regex(more.stderr, /data limit of 448 MiB\. Reduce --keys/);
 });
 
-withEtcd('bench etcd measures without h2load, too', async (t) => {
+withEtcd('without h2load, bench etcd generates its load with @grpc/grpc-js', async (t) => {
   const PATH = directoryOf(t);
   symlinkSync(etcdFile as string, join(PATH, 'etcd'));
   symlinkSync('/bin/sh', join(PATH, 'sh'));

@@ -1,3 +1,7 @@
+/**
+ * Tests `balsa report`, which runs experiments and writes the results as an HTML page, and
+ * optionally as a PDF printed by a browser.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -11,7 +15,7 @@ import { directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
 import { balsaHere } from '../in-process.js';
 
-/** Prints a page with a browser that runs this script instead. */
+/** Calls `writePdf()` with this shell script in place of the browser. */
 async function printWith(t: ExecutionContext, script: string | undefined, signal?: AbortSignal) {
   const [programs, folder] = [directoryOf(t), directoryOf(t)];
   const browser = join(programs, 'chromium');
@@ -39,7 +43,7 @@ for word in "$@"; do
   case "$word" in --print-to-pdf=*) echo '%PDF-1.4' > "\${word#--print-to-pdf=}" ;; esac
 done`;
 
-test('a browser prints the PDF, and leaves nothing else @slow', async (t) => {
+test('the browser writes the PDF, and no other file is left behind @slow', async (t) => {
   const { said, error, files } = await printWith(t, printing);
 
   t.is(error, undefined);
@@ -55,7 +59,7 @@ test('without a browser, no PDF is written and a one-line message says so', asyn
   t.deepEqual(files, []);
 });
 
-test('a browser that fails is quoted, and leaves no half PDF', async (t) => {
+test('if the browser fails, the error quotes its output and no partial PDF is left behind', async (t) => {
   const { error, files } = await printWith(t, `${printing}\necho no display >&2; exit 3`);
 
   t.is(error?.code, 'RAFT_INVALID_OPTION');
@@ -73,27 +77,30 @@ test('an interruption terminates the browser and leaves no partial PDF', async (
   t.deepEqual(files, []);
 });
 
-soak('a report has a summary, its chapters, and how to repeat it', async (t) => {
-  const html = join(directoryOf(t), 'paper.html');
+soak(
+  'a report contains a summary, the requested chapter, and the commands that reproduce it',
+  async (t) => {
+    const html = join(directoryOf(t), 'paper.html');
 
-  const ended = await balsaHere(['report', 'museum', ...quick, '--html', html]);
+    const ended = await balsaHere(['report', 'museum', ...quick, '--html', html]);
 
-  t.is(ended.exitCode, 0, ended.stderr);
-  const page = readFileSync(html, 'utf8');
-  t.regex(page, /^<!doctype html>/);
-  t.regex(page, /No guarantee was violated/);
-  // The score of the mutation tests was recorded; the swarm was run now.
-  t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs deliberately injected into a copy of balsa/);
-  t.regex(
-    page,
-    /Recorded earlier: npm run mutation on .*commits recorded in .*mutation-tests\.json/,
-  );
-  t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
-  t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);
-  t.notRegex(page, /NaN|undefined|\[object/);
-});
+    t.is(ended.exitCode, 0, ended.stderr);
+    const page = readFileSync(html, 'utf8');
+    t.regex(page, /^<!doctype html>/);
+    t.regex(page, /No guarantee was violated/);
+    // The score of the mutation tests was recorded; the swarm was run now.
+    t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs deliberately injected into a copy of balsa/);
+    t.regex(
+      page,
+      /Recorded earlier: npm run mutation on .*commits recorded in .*mutation-tests\.json/,
+    );
+    t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
+    t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);
+    t.notRegex(page, /NaN|undefined|\[object/);
+  },
+);
 
-test('what cannot be written is found out before anything is measured', async (t) => {
+test('an unusable output path or an unknown chapter is rejected before anything is measured', async (t) => {
   const nowhere = await balsaHere(['report', '--html', '/nowhere/at/all.html']);
   const other = join(directoryOf(t), 'notes.html');
   writeFileSync(other, 'my notes');
@@ -110,7 +117,7 @@ test('what cannot be written is found out before anything is measured', async (t
   t.regex(unknown.stderr, /Unknown chapter 'everything'\. Expected one of correctness, scripts, /);
 });
 
-test('the summary says which promise was broken, and text stays text', (t) => {
+test('the summary names the chapter in which a guarantee was violated, and HTML in text is escaped', (t) => {
   const chapter: Chapter = {
     ...{ title: 'Correct <b>', figure: '1 of 2', sentence: 'hold.', hasPassed: false },
     body: markup`<p>${'<script>'}</p>`,
@@ -125,8 +132,8 @@ test('the summary says which promise was broken, and text stays text', (t) => {
   t.false(page.includes('<script>'));
 });
 
-soak('a quick report has every chapter, and no promise is broken', async (t) => {
-  // It takes longer than ava waits by default.
+soak('a quick report contains all eight chapters and exits with code 0', async (t) => {
+  // The report takes longer than AVA's default timeout.
   t.timeout(900_000);
   const html = join(directoryOf(t), 'paper.html');
 
@@ -138,7 +145,7 @@ soak('a quick report has every chapter, and no promise is broken', async (t) => 
   t.notRegex(page, /NaN|undefined|Infinity|\[object/);
 });
 
-test('a report with an undecided check does not say that all is well', (t) => {
+test('the summary names a chapter whose check was inconclusive', (t) => {
   const chapter = { title: 'Faults', figure: '', sentence: '', body: markup``, hasPassed: true };
   const front = { version: '1', atMs: 0, command: '', origin: '' };
 

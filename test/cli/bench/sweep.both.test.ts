@@ -1,3 +1,8 @@
+/**
+ * Tests parameter sweeps, faults and custom workloads in `balsa bench`. A sweep is a run in which
+ * flags have lists of values, and each combination of values is a point. `--workload` and
+ * `--machine` load the user's workload and state machine from modules.
+ */
 import { on } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -100,7 +105,7 @@ test.serial(
   },
 );
 
-test('a network that 0.6.0 accepted is accepted on real threads', (t) => {
+test('high jitter, or large values on a slow link, pass validation on real threads as they did in 0.6.0', (t) => {
   const jitter = pointOf({ delayMs: 40, jitterMs: 32 });
   const largeValues = pointOf({ bytesPerSecond: 1e6, valueBytes: 32_768, keys: 100 });
 
@@ -125,51 +130,65 @@ soak('heal keeps the network delay, and a run with a permanent crash is verified
   t.like(verified, { lost: 0, digestsEqual: true });
 });
 
-soak('the advice for a slow network works, with a distant leader', async (t) => {
-  const flags = '--pair-delay-ms n3=100 --leader n3 --warmup 0.1';
-  const [, advice] = /add (--.*)\.\n$/.exec((await bench(flags)).stderr);
+soak(
+  'the flags that the error suggests for a slow network make a run with a distant leader succeed',
+  async (t) => {
+    const flags = '--pair-delay-ms n3=100 --leader n3 --warmup 0.1';
+    const [, advice] = /add (--.*)\.\n$/.exec((await bench(flags)).stderr);
 
-  const report = await reportOf(`${flags} ${advice}`);
+    const report = await reportOf(`${flags} ${advice}`);
 
-  t.like(report, { leaders: ['n3'], stepDowns: 0, boundMicros: { write: 200_000 } });
-  t.true(report.latencyMicros.p50 >= 200_000 && report.traffic.bytesPerWrite > 200);
-});
+    t.like(report, { leaders: ['n3'], stepDowns: 0, boundMicros: { write: 200_000 } });
+    t.true(report.latencyMicros.p50 >= 200_000 && report.traffic.bytesPerWrite > 200);
+  },
+);
 
-soak('the example machine and its workload run as TypeScript, on threads', async (t) => {
-  const cwd = fileURLToPath(new URL('../../../../examples', import.meta.url));
-  const flags = '--machine ./order-book.ts --workload ./orders.ts --threads 3 --clients 2';
+soak(
+  'the example state machine and workload run as TypeScript files on worker threads',
+  async (t) => {
+    const cwd = fileURLToPath(new URL('../../../../examples', import.meta.url));
+    const flags = '--machine ./order-book.ts --workload ./orders.ts --threads 3 --clients 2';
 
-  const { stdout, stderr, exitCode } = await balsa(wordsOf(flags), { cwd });
+    const { stdout, stderr, exitCode } = await balsa(wordsOf(flags), { cwd });
 
-  t.is(exitCode, 0, stderr);
-  const { opsPerSecond, errors, verified } = JSON.parse(stdout);
-  t.true(opsPerSecond > 0 && verified.digestsEqual);
-  t.deepEqual(errors, {});
-});
+    t.is(exitCode, 0, stderr);
+    const { opsPerSecond, errors, verified } = JSON.parse(stdout);
+    t.true(opsPerSecond > 0 && verified.digestsEqual);
+    t.deepEqual(errors, {});
+  },
+);
 
-test.serial('a workload reaches one machine with and without its name @slow', async (t) => {
-  const methods = `name: 'counter', apply: () => ++n, query: () => n, restore() {}, snapshot: () => Buffer.from(String(n))`;
-  const machine = fileWith(
-    t,
-    'm.mjs',
-    `export const createStateMachine = (n = 0) => ({ ${methods} })`,
-  );
-  const run = (name: string) => {
-    const text = `export default async ({ machine, query }) => {
+test.serial(
+  'a workload can reach the state machine with or without its name, and a wrong name is an error @slow',
+  async (t) => {
+    const methods = `name: 'counter', apply: () => ++n, query: () => n, restore() {}, snapshot: () => Buffer.from(String(n))`;
+    const machine = fileWith(
+      t,
+      'm.mjs',
+      `export const createStateMachine = (n = 0) => ({ ${methods} })`,
+    );
+    const run = (name: string) => {
+      const text = `export default async ({ machine, query }) => {
       const { result } = await machine('${name}').submit(1);
       if ((await query(1)) < result) throw new Error('another machine');
     }`;
-    return bench('--clients 2 --machine', machine, '--workload', fileWith(t, `${name}.mjs`, text));
-  };
+      return bench(
+        '--clients 2 --machine',
+        machine,
+        '--workload',
+        fileWith(t, `${name}.mjs`, text),
+      );
+    };
 
-  t.deepEqual(JSON.parse((await run('counter')).stdout).errors, {});
-  t.regex(
-    (await run('wrong')).stderr,
-    /Use store\.machine\('counter'\).*'wrong'\. Expected 'counter'/,
-  );
-});
+    t.deepEqual(JSON.parse((await run('counter')).stdout).errors, {});
+    t.regex(
+      (await run('wrong')).stderr,
+      /Use store\.machine\('counter'\).*'wrong'\. Expected 'counter'/,
+    );
+  },
+);
 
-soak('a machine that is not deterministic fails the run', async (t) => {
+soak('a nondeterministic state machine makes the benchmark exit with code 1', async (t) => {
   const methods =
     'apply() { n = Math.random() }, query() {}, restore() {}, snapshot: () => Buffer.from(String(n))';
   const machine = fileWith(t, 'm.mjs', `export const createStateMachine = (n) => ({ ${methods} })`);
@@ -181,7 +200,7 @@ soak('a machine that is not deterministic fails the run', async (t) => {
   t.false(JSON.parse(stdout).verified.digestsEqual);
 });
 
-soak('a workload that cannot make a call is rejected', async (t) => {
+soak('an invalid workload module is rejected with exit code 2 and the reason', async (t) => {
   const modules = {
     'export const call = 1': /default export is not a function/,
     'export default (': /Unexpected end/,
@@ -196,38 +215,44 @@ soak('a workload that cannot make a call is rejected', async (t) => {
   }
 });
 
-soak('Ctrl-C keeps the finished points, also in the files', async (t) => {
-  const cwd = directoryOf(t);
-  const running = start(wordsOf('--seconds 0.1,600 --csv a.csv --html a.html'), { cwd });
-  for await (const [text] of on(running.process.stderr, 'data', { close: ['end'] })) {
-    if (text.includes('run 2 of')) break;
-  }
+soak(
+  'after Ctrl-C, the finished points are still written to the JSON, CSV and HTML output',
+  async (t) => {
+    const cwd = directoryOf(t);
+    const running = start(wordsOf('--seconds 0.1,600 --csv a.csv --html a.html'), { cwd });
+    for await (const [text] of on(running.process.stderr, 'data', { close: ['end'] })) {
+      if (text.includes('run 2 of')) break;
+    }
 
-  running.process.kill('SIGINT');
-  const { exitCode, stdout } = await running.ended;
+    running.process.kill('SIGINT');
+    const { exitCode, stdout } = await running.ended;
 
-  t.is(exitCode, 130);
-  t.like(JSON.parse(stdout), { isComplete: false, points: [{ runs: 1 }] });
-  t.deepEqual(readdirSync(cwd), ['a.csv', 'a.html']);
-  t.regex(readFileSync(join(cwd, 'a.html'), 'utf8'), /ended early.*<\/html>\n$/s);
-});
+    t.is(exitCode, 130);
+    t.like(JSON.parse(stdout), { isComplete: false, points: [{ runs: 1 }] });
+    t.deepEqual(readdirSync(cwd), ['a.csv', 'a.html']);
+    t.regex(readFileSync(join(cwd, 'a.html'), 'utf8'), /ended early.*<\/html>\n$/s);
+  },
+);
 
 const withWorkload = (t: ExecutionContext, text: string) =>
   balsa([...wordsOf('--workload'), fileWith(t, 'w.mjs', text)]);
 const increments = 'export default (store, { key }) => store.increment(key)';
 
-soak('a module that leaves a timer does not keep the command from ending', async (t) => {
+soak('a timer left by the workload module does not keep the command from exiting', async (t) => {
   const { exitCode } = await withWorkload(t, `setTimeout(process.exit, 20_000, 9); ${increments}`);
 
   t.is(exitCode, 0);
 });
 
-soak('a module that prints does not spoil the JSON', async (t) => {
-  const { stdout, stderr } = await withWorkload(t, `console.log('hello'); ${increments}`);
+soak(
+  "the workload module's console output goes to stderr, so that stdout stays valid JSON",
+  async (t) => {
+    const { stdout, stderr } = await withWorkload(t, `console.log('hello'); ${increments}`);
 
-  t.is(stderr, 'hello\n');
-  t.true(JSON.parse(stdout).verified.digestsEqual);
-});
+    t.is(stderr, 'hello\n');
+    t.true(JSON.parse(stdout).verified.digestsEqual);
+  },
+);
 
 for (const [what, text, says] of [
   ['never loads', 'await new Promise(() => {})', /never settles/],
@@ -237,7 +262,7 @@ for (const [what, text, says] of [
     /must await each of its calls/,
   ],
 ] as const) {
-  soak(`a module that ${what} gives a one-line error`, async (t) => {
+  soak(`a workload module that ${what} fails with a one-line error`, async (t) => {
     const { exitCode, stderr } = await withWorkload(t, text);
 
     t.is(exitCode, 2);
@@ -270,7 +295,7 @@ soak('the JSON for a single point reports that Ctrl-C interrupted its runs', asy
   t.like(JSON.parse((await running.ended).stdout), { isComplete: false });
 });
 
-soak('the thread of a link fault starts before the measured time', async (t) => {
+soak('the thread that injects a link fault is started before the measurement begins', async (t) => {
   let phase = '';
   const starts: string[] = [];
   const onStart = () => starts.push(phase);
@@ -286,14 +311,17 @@ soak('the thread of a link fault starts before the measured time', async (t) => 
   t.false(starts.includes('measuring the cluster'));
 });
 
-soak('a client on a thread keeps its session from the warm-up', async (t) => {
-  const text = `let first; export default async (store) => {
+soak(
+  'a client on a worker thread is reused after the warm-up instead of being reopened',
+  async (t) => {
+    const text = `let first; export default async (store) => {
     if (store !== (first ??= store)) throw new Error('a new client');
     await store.increment('a');
   }`;
-  const workload = fileWith(t, 'w.mjs', text);
+    const workload = fileWith(t, 'w.mjs', text);
 
-  const { stdout } = await bench('--clients 2 --warmup 0.1 --workload', workload);
+    const { stdout } = await bench('--clients 2 --warmup 0.1 --workload', workload);
 
-  t.deepEqual(JSON.parse(stdout).errors, {});
-});
+    t.deepEqual(JSON.parse(stdout).errors, {});
+  },
+);

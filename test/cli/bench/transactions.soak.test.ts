@@ -1,4 +1,7 @@
-/** These tests start processes, because every store of `balsa bench transactions` has one. */
+/**
+ * Tests `balsa bench transactions`, which compares balsa with lmdb and Redis, each in its own
+ * process. A fake module stands in for lmdb.
+ */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -49,15 +52,18 @@ test.serial(
   },
 );
 
-test.serial('a store that loses a transaction fails the run, and is named', async (t) => {
-  const env = withLmdb(t, 'map.set(key, 0)');
+test.serial(
+  'if a store loses a committed transaction, the benchmark names it and exits with code 1',
+  async (t) => {
+    const env = withLmdb(t, 'map.set(key, 0)');
 
-  const ended = await balsa(tiny, { env });
+    const ended = await balsa(tiny, { env });
 
-  t.like(ended, { exitCode: 1, stdout: '' });
-  t.regex(
-    ended.stderr,
-    /^balsa: lmdb, .*: The counters add up to 0, but [\d,]+ increments were committed\.\n$/,
-  );
-  t.deepEqual(readdirSync(env.TMPDIR), []);
-});
+    t.like(ended, { exitCode: 1, stdout: '' });
+    t.regex(
+      ended.stderr,
+      /^balsa: lmdb, .*: The counters add up to 0, but [\d,]+ increments were committed\.\n$/,
+    );
+    t.deepEqual(readdirSync(env.TMPDIR), []);
+  },
+);

@@ -1,4 +1,7 @@
-/** `balsa bench --virtual-time`. Results are exact, so they are compared with theory. */
+/**
+ * Tests `balsa bench --virtual-time`, which runs the benchmark in a deterministic simulation. The
+ * results are exact, so the tests compare them with theoretical values.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/prng.js';
@@ -36,23 +39,26 @@ test.serial(
   },
 );
 
-sized('generated clusters have the latencies of a model @slow', async (t) => {
-  for (const seed of seedsOf('virtual bench', { quick: 3, full: 200 })) {
-    const prng = new Prng(seed);
-    const [nodes, delayMs] = [prng.pick([1, 2, 3, 5]), prng.int(1, 20)];
-    const [syncMs, clientMs] = [prng.pick([0, 1, 4]), prng.int(1, 5)];
-    const readMode = prng.pick(['read-index', 'lease', 'stale']);
-    const flags = `--nodes ${nodes} --delay-ms ${delayMs} --sync-ms ${syncMs} --client-delay-ms ${clientMs} --read-ratio 0.5 --read-mode ${readMode} --seconds 2 --seed ${seed}`;
+sized(
+  'read and write latencies match the theoretical values for randomly generated configurations @slow',
+  async (t) => {
+    for (const seed of seedsOf('virtual bench', { quick: 3, full: 200 })) {
+      const prng = new Prng(seed);
+      const [nodes, delayMs] = [prng.pick([1, 2, 3, 5]), prng.int(1, 20)];
+      const [syncMs, clientMs] = [prng.pick([0, 1, 4]), prng.int(1, 5)];
+      const readMode = prng.pick(['read-index', 'lease', 'stale']);
+      const flags = `--nodes ${nodes} --delay-ms ${delayMs} --sync-ms ${syncMs} --client-delay-ms ${clientMs} --read-ratio 0.5 --read-mode ${readMode} --seconds 2 --seed ${seed}`;
 
-    const { readLatencyMicros, writeLatencyMicros, errors } = await reportOf(flags);
+      const { readLatencyMicros, writeLatencyMicros, errors } = await reportOf(flags);
 
-    const quorumMs = nodes === 1 ? 0 : 2 * delayMs;
-    const readMs = 2 * clientMs + (readMode === 'read-index' ? quorumMs : 0);
-    t.true(isAbout(writeLatencyMicros.p50, 2 * clientMs + quorumMs + syncMs), flags);
-    t.true(isAbout(readLatencyMicros.p50, readMs), flags);
-    t.deepEqual(errors, {});
-  }
-});
+      const quorumMs = nodes === 1 ? 0 : 2 * delayMs;
+      const readMs = 2 * clientMs + (readMode === 'read-index' ? quorumMs : 0);
+      t.true(isAbout(writeLatencyMicros.p50, 2 * clientMs + quorumMs + syncMs), flags);
+      t.true(isAbout(readLatencyMicros.p50, readMs), flags);
+      t.deepEqual(errors, {});
+    }
+  },
+);
 
 test.serial(
   'the same seed gives the same results, alone and in a parameter sweep @slow',
@@ -89,24 +95,27 @@ test.serial(
   },
 );
 
-test.serial('each Raft flag changes what it names @slow', async (t) => {
-  const load = '--delay-ms 10 --outstanding 64 --rate 500';
-  const [stopAndWait, pipelined] = await pointsOf(`${load} --inflight-entries-max 1,64`);
-  const [fewBytes] = await pointsOf(`${load} --inflight-bytes-max 1,100000`);
-  const [small, large] = await pointsOf(
-    '--delay-ms 10 --outstanding 256 --inflight-entries-max 1 --entry-bytes-max 4096,65536',
-  );
-  const [often, rarely] = await pointsOf('--delay-ms 10 --heartbeat-ms 10,50');
-  const [checked, unchecked] = await pointsOf(
-    '--delay-ms 1 --fault one-way-n2+n3@0s --election-timeout-ms 100 --check-quorum on,off',
-  );
+test.serial(
+  'the flags for in-flight limits, entry size, heartbeats and CheckQuorum each have the expected effect @slow',
+  async (t) => {
+    const load = '--delay-ms 10 --outstanding 64 --rate 500';
+    const [stopAndWait, pipelined] = await pointsOf(`${load} --inflight-entries-max 1,64`);
+    const [fewBytes] = await pointsOf(`${load} --inflight-bytes-max 1,100000`);
+    const [small, large] = await pointsOf(
+      '--delay-ms 10 --outstanding 256 --inflight-entries-max 1 --entry-bytes-max 4096,65536',
+    );
+    const [often, rarely] = await pointsOf('--delay-ms 10 --heartbeat-ms 10,50');
+    const [checked, unchecked] = await pointsOf(
+      '--delay-ms 1 --fault one-way-n2+n3@0s --election-timeout-ms 100 --check-quorum on,off',
+    );
 
-  t.true(isAbout(pipelined.latencyMicros.p50, 20));
-  for (const { latencyMicros } of [stopAndWait, fewBytes]) t.true(latencyMicros.p50 > 25_000);
-  t.true(4 * small.opsPerSecond < large.opsPerSecond);
-  t.true(often.traffic.messagesPerWrite > 1.5 * rarely.traffic.messagesPerWrite);
-  t.deepEqual([checked.stepDowns, unchecked.stepDowns], [1, 0]);
-});
+    t.true(isAbout(pipelined.latencyMicros.p50, 20));
+    for (const { latencyMicros } of [stopAndWait, fewBytes]) t.true(latencyMicros.p50 > 25_000);
+    t.true(4 * small.opsPerSecond < large.opsPerSecond);
+    t.true(often.traffic.messagesPerWrite > 1.5 * rarely.traffic.messagesPerWrite);
+    t.deepEqual([checked.stepDowns, unchecked.stepDowns], [1, 0]);
+  },
+);
 
 for (const [bytesPerSecond, valueBytes, outstanding] of [
   [100_000, 100, 1_024],
@@ -116,7 +125,7 @@ for (const [bytesPerSecond, valueBytes, outstanding] of [
   [1_000_000, 8_000, 512],
 ]) {
   test.serial(
-    `a saturated link of ${bytesPerSecond} bytes/s keeps its leader and is 80% useful @slow`,
+    `on a saturated link of ${bytesPerSecond} bytes/s, the leader is stable and values use at least 80% of the bandwidth @slow`,
     async (t) => {
       const report = await reportOf(
         `--bytes-per-second ${bytesPerSecond} --value-bytes ${valueBytes} --outstanding ${outstanding} --seconds 3`,
@@ -129,19 +138,22 @@ for (const [bytesPerSecond, valueBytes, outstanding] of [
   );
 }
 
-test.serial('writes that queue behind a small window do not time out @slow', async (t) => {
-  for (const load of [
-    '--entry-bytes-max 4096 --value-bytes 500 --outstanding 1024',
-    '--rate 200 --outstanding 100',
-  ]) {
-    const { errors, latencyMicros } = await reportOf(
-      `--delay-ms 40 --inflight-entries-max 1 ${load}`,
-    );
+test.serial(
+  'writes that queue for over 5 s because of --inflight-entries-max 1 do not time out @slow',
+  async (t) => {
+    for (const load of [
+      '--entry-bytes-max 4096 --value-bytes 500 --outstanding 1024',
+      '--rate 200 --outstanding 100',
+    ]) {
+      const { errors, latencyMicros } = await reportOf(
+        `--delay-ms 40 --inflight-entries-max 1 ${load}`,
+      );
 
-    t.deepEqual(errors, {});
-    t.true(latencyMicros.max > 5_000_000, 'longer than the default timeout');
-  }
-});
+      t.deepEqual(errors, {});
+      t.true(latencyMicros.max > 5_000_000, 'longer than the default timeout');
+    }
+  },
+);
 
 test.serial('a latency of several minutes is reported in full @slow', async (t) => {
   const { latencyMicros, downtimeMs } = await reportOf(

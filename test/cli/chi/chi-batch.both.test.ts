@@ -1,3 +1,8 @@
+/**
+ * Tests `balsa chi batch`, which runs every chistributed script (NAME.chi) in a directory and
+ * compares its output, the transcript, with NAME.expected. chistributed is a teaching tool for
+ * distributed systems that balsa emulates.
+ */
 import { mkdir, readdir, readFile, watch } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommandLine } from '../../../src/cli/command-line.js';
@@ -22,7 +27,7 @@ const failing = {
 };
 
 soak(
-  'a run fails that prints something else than expected; one without expectation passes',
+  'a script fails if its output differs from its .expected file, and passes if it has no such file',
   async (t) => {
     await using folder = await folderOf(failing);
 
@@ -48,7 +53,7 @@ soak(
   },
 );
 
-soak('the report is a table for people, and TAP or JUnit on request', async (t) => {
+soak('the report is a table by default, TAP with --tap, and JUnit XML with --junit', async (t) => {
   await using folder = await folderOf({ ...failing, 'bad.expected': '<&"\u0001>\n' });
   const junit = join(folder.path, 'report.xml');
 
@@ -73,7 +78,7 @@ soak('the report is a table for people, and TAP or JUnit on request', async (t) 
 });
 
 soak(
-  "nodes come from the configuration next to the script, or else from the directory's",
+  "a script's nodes come from NAME.conf if it exists, and otherwise from chistributed.conf",
   async (t) => {
     await using folder = await folderOf({
       'chistributed.conf': 'nodes: b\n',
@@ -100,52 +105,61 @@ soak(
   },
 );
 
-soak('live scripts: transcripts are stored, elections and errors counted', async (t) => {
-  await using folder = await folderOf({
-    'live.chi':
-      'start -n a\nleader --wait\nset -n a -k x -v 1 --wait\nget -n a -k y --wait\nstart -n a\n' +
-      'recover_node -n a\nquit\n',
-    'live.expected':
-      'Leader: a (term 1)\nSET id=1 OK: x = 1\n' +
-      'ERROR: GET id=2 failed (k=y): No such key: y\nNode a is already running\n',
-  });
-  const out = join(folder.path, 'deep', 'out');
-  const options = ['--repeat', '10', '--transcripts', out, '--json'];
+soak(
+  '--transcripts stores the output of each run, and the report counts elections and errors',
+  async (t) => {
+    await using folder = await folderOf({
+      'live.chi':
+        'start -n a\nleader --wait\nset -n a -k x -v 1 --wait\nget -n a -k y --wait\nstart -n a\n' +
+        'recover_node -n a\nquit\n',
+      'live.expected':
+        'Leader: a (term 1)\nSET id=1 OK: x = 1\n' +
+        'ERROR: GET id=2 failed (k=y): No such key: y\nNode a is already running\n',
+    });
+    const out = join(folder.path, 'deep', 'out');
+    const options = ['--repeat', '10', '--transcripts', out, '--json'];
 
-  const ended = await balsa(['chi', 'batch', folder.path, '--parallel', '3', ...options]);
+    const ended = await balsa(['chi', 'batch', folder.path, '--parallel', '3', ...options]);
 
-  const { scripts, failures } = JSON.parse(ended.stdout);
-  t.deepEqual(failures, []);
-  t.is(ended.exitCode, 0);
-  const { transcripts, errors, elections } = scripts[0];
-  t.deepEqual(
-    { transcripts, errors, elections },
-    { transcripts: 1, errors: { min: 1, max: 1 }, elections: { min: 1, max: 1 } },
-  );
-  const stored = await readdir(out);
-  t.deepEqual(stored.sort().slice(0, 3), ['live.01.err', 'live.01.out', 'live.02.err']);
-  t.is(stored.length, 20);
-  t.regex(await readFile(join(out, 'live.10.out'), 'utf8'), /^Leader: a/);
-});
+    const { scripts, failures } = JSON.parse(ended.stdout);
+    t.deepEqual(failures, []);
+    t.is(ended.exitCode, 0);
+    const { transcripts, errors, elections } = scripts[0];
+    t.deepEqual(
+      { transcripts, errors, elections },
+      { transcripts: 1, errors: { min: 1, max: 1 }, elections: { min: 1, max: 1 } },
+    );
+    const stored = await readdir(out);
+    t.deepEqual(stored.sort().slice(0, 3), ['live.01.err', 'live.01.out', 'live.02.err']);
+    t.is(stored.length, 20);
+    t.regex(await readFile(join(out, 'live.10.out'), 'utf8'), /^Leader: a/);
+  },
+);
 
-soak('a run that fails is listed with its seed, which is one more for each run', async (t) => {
-  await using folder = await folderOf({ 'live.chi': 'start -n a\nquit\n', 'live.expected': 'x\n' });
-  const options = ['--repeat', '3', '--seed', '4294967295', '--json'];
+soak(
+  'each failed run is listed with its seed, which increases by one per run and wraps around',
+  async (t) => {
+    await using folder = await folderOf({
+      'live.chi': 'start -n a\nquit\n',
+      'live.expected': 'x\n',
+    });
+    const options = ['--repeat', '3', '--seed', '4294967295', '--json'];
 
-  const ended = await balsa(['chi', 'batch', folder.path, ...options]);
+    const ended = await balsa(['chi', 'batch', folder.path, ...options]);
 
-  const { failures } = JSON.parse(ended.stdout);
-  t.deepEqual(
-    failures.map(({ run, seed }: { run: number; seed: number }) => [run, seed]),
-    [
-      [1, 4_294_967_295],
-      [2, 0],
-      [3, 1],
-    ],
-  );
-});
+    const { failures } = JSON.parse(ended.stdout);
+    t.deepEqual(
+      failures.map(({ run, seed }: { run: number; seed: number }) => [run, seed]),
+      [
+        [1, 4_294_967_295],
+        [2, 0],
+        [3, 1],
+      ],
+    );
+  },
+);
 
-soak('a run that does not end in time fails, with what it had printed until then', async (t) => {
+soak('a script that exceeds --timeout fails, and its output so far is stored', async (t) => {
   await using folder = await folderOf({ 'slow.chi': 'show_queue\nwait -t 1000\nquit\n' });
   const out = join(folder.path, 'out');
 
@@ -206,7 +220,7 @@ for (const [args, says] of [
 }
 
 for (const option of ['--junit', '--transcripts']) {
-  test(`a ${option} that cannot be written is rejected before anything runs`, async (t) => {
+  test(`an unwritable ${option} path is rejected before anything runs`, async (t) => {
     await using folder = await folderOf({ 'a.chi': 'start -n a\nquit\n' });
     const below = join(folder.path, 'a.chi', 'out');
     const args = ['chi', 'batch', folder.path, option, below];
@@ -222,7 +236,7 @@ for (const option of ['--junit', '--transcripts']) {
   });
 }
 
-test('an invalid expectation is rejected before anything runs', async (t) => {
+test('an unknown directive in an .expected file is rejected before anything runs', async (t) => {
   await using folder = await folderOf({ 'a.chi': 'quit\n', 'a.expected': '%% perhaps\n' });
 
   const { exitCode, stderr } = await inProcess(runCommandLine, ['chi', 'batch', folder.path]);

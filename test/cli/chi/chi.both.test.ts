@@ -1,3 +1,7 @@
+/**
+ * Tests the command lines of `balsa-chistributed` and `balsa chi`, which emulate chistributed, a
+ * teaching tool that runs scripts against a distributed key-value store.
+ */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,7 +35,7 @@ const refused: readonly (readonly [args: string, says: string])[] = [
 ];
 
 for (const [args, says] of refused) {
-  test(`balsa-chistributed ${args} gives usage and one error, status 2 (§1)`, async (t) => {
+  test(`balsa-chistributed ${args} prints the usage and one error, and exits with status 2 (§1)`, async (t) => {
     const ended = await inProcess(runChistributed, args.split(' '));
 
     t.deepEqual(ended, {
@@ -42,14 +46,14 @@ for (const [args, says] of refused) {
   });
 }
 
-test('--version names the tool that this stands for (§1)', async (t) => {
+test('--version prints the version of the emulated chistributed (§1)', async (t) => {
   const expected = { exitCode: 0, stdout: 'chistributed, version 0.2.0\n', stderr: '' };
 
   t.deepEqual(await inProcess(runChistributed, ['--version']), expected);
   t.deepEqual(await inProcess(runCommandLine, ['chi', '--version']), expected);
 });
 
-test('the options of balsa-chistributed are those of the tool, all of them and no others', async (t) => {
+test('balsa-chistributed --help lists exactly the options of chistributed', async (t) => {
   const { exitCode, stdout } = await inProcess(runChistributed, ['--help']);
 
   const options = stdout.match(/^ {2}-.*?(?= {2,}|$)/gm) ?? [];
@@ -80,7 +84,7 @@ const configurations: readonly (readonly [name: string, content: string, says: s
     'Option nodes must be a single string of node names separated by',
   ],
   ['that is a list', '- a\n', 'is not valid YAML'],
-  ['that is no YAML', '{{\n', 'is not valid YAML'],
+  ['that is invalid YAML', '{{\n', 'is not valid YAML'],
 ];
 
 for (const [name, content, says] of configurations) {
@@ -100,33 +104,36 @@ for (const [name, content, says] of configurations) {
   });
 }
 
-soak('the tool requires its configuration file, regardless of other arguments (§1)', async (t) => {
-  await using folder = await temporaryFolder();
-  const { path: cwd } = folder;
-  const missing = (file: string): string =>
-    `ERROR: Unexpected exception Configuration file (${file}) does not exist.\n`;
+soak(
+  'a missing configuration file or a malformed -c parameter is an error with status 255 (§1)',
+  async (t) => {
+    await using folder = await temporaryFolder();
+    const { path: cwd } = folder;
+    const missing = (file: string): string =>
+      `ERROR: Unexpected exception Configuration file (${file}) does not exist.\n`;
 
-  const ended = await Promise.all([
-    tool([], { cwd }),
-    tool(['-c', 'nodes=a'], { cwd }),
-    tool(['--config-file', 'other.conf'], { cwd }),
-    tool(['-c', 'a=b=c'], { cwd }),
-    tool(['-c', '=b'], { cwd }),
-  ]);
+    const ended = await Promise.all([
+      tool([], { cwd }),
+      tool(['-c', 'nodes=a'], { cwd }),
+      tool(['--config-file', 'other.conf'], { cwd }),
+      tool(['-c', 'a=b=c'], { cwd }),
+      tool(['-c', '=b'], { cwd }),
+    ]);
 
-  const parameter = 'ERROR: Unexpected exception Invalid configuration parameter:';
-  t.deepEqual(
-    ended.map(({ stdout }) => stdout),
-    [
-      missing('chistributed.conf'),
-      missing('chistributed.conf'),
-      missing('other.conf'),
-      `${parameter} a=b=c\n`,
-      `${parameter} =b\n`,
-    ],
-  );
-  for (const { exitCode } of ended) t.is(exitCode, 255);
-});
+    const parameter = 'ERROR: Unexpected exception Invalid configuration parameter:';
+    t.deepEqual(
+      ended.map(({ stdout }) => stdout),
+      [
+        missing('chistributed.conf'),
+        missing('chistributed.conf'),
+        missing('other.conf'),
+        `${parameter} a=b=c\n`,
+        `${parameter} =b\n`,
+      ],
+    );
+    for (const { exitCode } of ended) t.is(exitCode, 255);
+  },
+);
 
 test.serial(
   'the script runs first, then standard input, and EOF prints an empty line (§0, §3) @slow',
@@ -181,17 +188,20 @@ soak(
   },
 );
 
-soak('two runners on the same ports do not meet: neither binds them', async (t) => {
-  const args = ['chi', '--run', `${examples}basic.chi`, '--pub-port', '9', '--router-port', '9'];
+soak(
+  'two concurrent runs with the same port options both succeed, because no port is bound',
+  async (t) => {
+    const args = ['chi', '--run', `${examples}basic.chi`, '--pub-port', '9', '--router-port', '9'];
 
-  const [one, other] = await Promise.all([balsa(args), balsa(args)]);
+    const [one, other] = await Promise.all([balsa(args), balsa(args)]);
 
-  t.is(one.stderr, '');
-  t.is(one.exitCode, 0);
-  t.deepEqual(one, other);
-});
+    t.is(one.stderr, '');
+    t.is(one.exitCode, 0);
+    t.deepEqual(one, other);
+  },
+);
 
-test('an installation gets both programs', async (t) => {
+test('package.json declares both balsa and balsa-chistributed, and both files exist', async (t) => {
   const root = new URL('../../../../', import.meta.url);
 
   const { bin } = JSON.parse(await readFile(new URL('package.json', root), 'utf8'));
@@ -223,21 +233,27 @@ soak(
   },
 );
 
-soak('balsa chi without any configuration says what is missing, as the tool does', async (t) => {
-  await using folder = await temporaryFolder();
-  const { path: cwd } = folder;
+soak(
+  'balsa chi reports a missing configuration file as chistributed does, and rejects more than 9 nodes',
+  async (t) => {
+    await using folder = await temporaryFolder();
+    const { path: cwd } = folder;
 
-  const nothing = await balsa(['chi'], { cwd });
-  const many = await balsa(['chi', '-c', 'nodes=a b c d e f g h i j'], { cwd });
+    const nothing = await balsa(['chi'], { cwd });
+    const many = await balsa(['chi', '-c', 'nodes=a b c d e f g h i j'], { cwd });
 
-  t.is(nothing.exitCode, 255);
-  t.regex(nothing.stdout, /^ERROR: Unexpected exception Configuration file \(chistributed\.conf\)/);
-  t.is(many.exitCode, 2);
-  t.regex(
-    many.stderr,
-    /^balsa: RAFT_INVALID_OPTION: nodes is .*; expected a list of 1 to 9 unique/,
-  );
-});
+    t.is(nothing.exitCode, 255);
+    t.regex(
+      nothing.stdout,
+      /^ERROR: Unexpected exception Configuration file \(chistributed\.conf\)/,
+    );
+    t.is(many.exitCode, 2);
+    t.regex(
+      many.stderr,
+      /^balsa: RAFT_INVALID_OPTION: nodes is .*; expected a list of 1 to 9 unique/,
+    );
+  },
+);
 
 soak(
   'messages that a failed node misses are held, shown, and delivered on request (§6.2)',

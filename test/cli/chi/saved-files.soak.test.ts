@@ -1,4 +1,7 @@
-/** Scripts as people write and save them. A script that does not do what it says never passes. */
+/**
+ * Tests that chistributed scripts (NAME.chi) are read in the encodings that editors produce, and
+ * that a typo in a script or its expected output (NAME.expected) is reported instead of passing.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -16,7 +19,7 @@ function folderWith(t: ExecutionContext, files: Readonly<Record<string, string |
 const batch = (folder: string) => balsaHere(['chi', 'batch', folder, '--virtual-time']);
 const run = (file: string) => balsaHere(['run', file, '--virtual-time']);
 
-test('script, configuration and expectation are read however they were saved', async (t) => {
+test('script, configuration and .expected files are read correctly in every supported encoding', async (t) => {
   const files = Object.values(savings).flatMap((save, at) => [
     [`${at}.chi`, save('start -n a\nstart\t-n b\nset -n a -k größe -v "5 €" --wait\n')],
     [`${at}.conf`, save('# größe\nnodes: a, b\n')],
@@ -58,7 +61,7 @@ test('balsa chi exits with status 0 like the original tool, and reports where th
   t.regex(stderr, /a\.chi:2: /);
 });
 
-test('a batch fails for a mistake that no expectation shows, and without commands', async (t) => {
+test('a batch fails a script that has an error not covered by an .expected file, or that has no commands', async (t) => {
   const folder = folderWith(t, {
     'free.chi': 'fail_nod -n a\n',
     'hidden.chi': 'load missing.chi\n',
@@ -72,7 +75,7 @@ test('a batch fails for a mistake that no expectation shows, and without command
   t.regex(stdout, /free\.chi:1: .*\n.*hidden\.chi:1: .*\n.*idle\.chi: The script has no commands/);
 });
 
-test('a batch fails for a fault that does less than it names', async (t) => {
+test('a batch fails a script whose partition separates no nodes, or whose fail_node has a stray argument', async (t) => {
   const start = 'start -n a\nstart -n b\nstart -n c\nwait -t 1\n';
   const folder = folderWith(t, {
     'nobody.chi': `${start}create_partition -n p -p a,b,c\n`,
@@ -88,7 +91,7 @@ test('a batch fails for a fault that does less than it names', async (t) => {
   );
 });
 
-test('an expectation with a misspelt name is rejected', async (t) => {
+test('a misnamed .expected file is rejected with the correct name', async (t) => {
   for (const name of ['basci.expected', 'basic.expected.txt']) {
     const ended = await batch(folderWith(t, { 'basic.chi': 'show_queue', [name]: 'x' }));
 
@@ -97,7 +100,7 @@ test('an expectation with a misspelt name is rejected', async (t) => {
   }
 });
 
-test('a difference that nobody can see is named', async (t) => {
+test('invisible differences from the expected output, such as whitespace or color codes, are explained', async (t) => {
   const script = 'start -n a\nset -n a -k k -v é --wait\n';
   const answer = 'SET id=1 OK: k = é';
   const expectations = [
@@ -119,7 +122,7 @@ test('a difference that nobody can see is named', async (t) => {
   );
 });
 
-test('balsa migrate reads options in their saved encoding, or rejects them with a line number', async (t) => {
+test('balsa migrate decodes a UTF-16 options file, and reports invalid JSON in it with a line number', async (t) => {
   const saved = savings['UTF-16']?.('{\n"threads": 0,\n}') ?? '';
   const file = join(folderWith(t, { 'options.json': saved }), 'options.json');
 

@@ -1,4 +1,4 @@
-/** The shell needs a terminal: `script` makes one. */
+/** Tests the interactive shell of `balsa chi`. The `script` program provides a pseudoterminal. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
@@ -6,7 +6,7 @@ import { hangMs } from '../../support/hang.js';
 import { soak, test } from '../../support/soak.js';
 import { pathOf } from '../balsa.js';
 
-/** A person at a terminal: types, and waits for what appears. */
+/** Simulates a user at a terminal, who types keys and waits for output. */
 class Person {
   readonly #process: ChildProcessWithoutNullStreams;
   readonly ended: Promise<number | null>;
@@ -33,7 +33,7 @@ class Person {
     this.#process.stdin.write(keys);
   }
 
-  /** Resolves when this has appeared behind what was awaited before. */
+  /** Resolves once the text appears after the output that was last waited for. */
   async sees(text: string): Promise<void> {
     for (let at = -1; at === -1; ) {
       at = this.seen.indexOf(text);
@@ -48,7 +48,7 @@ const prompt = '> ';
 const [tab, up, controlC, controlD] = ['\t', '\u001b[A', '\u0003', '\u0004'];
 
 test.serial(
-  'a person is asked, helped to complete, and reminded of what was typed @slow',
+  'the shell shows a prompt, completes commands and node names with Tab, and recalls history with Up @slow',
   async (t) => {
     const person = new Person('-c nodes="node-1 other"');
 
@@ -77,7 +77,7 @@ test.serial(
   },
 );
 
-soak('a response appears in its colour above the input being typed (§5)', async (t) => {
+soak('a response appears in color above the input being typed (§5)', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');
@@ -127,7 +127,7 @@ soak('Ctrl-C exits the shell and stops the nodes (§1)', async (t) => {
   t.is(await person.ended, 130);
 });
 
-soak('a script that quits never asks; one that does not is followed by the shell', async (t) => {
+soak('the shell opens after a --run script, unless the script ends with quit', async (t) => {
   await using folder = await temporaryFolder();
   const quits = new Person(`--run ${await folder.write('quits.chi', 'show_queue\nquit\n')}`);
   const goesOn = new Person(`--run ${await folder.write('goes-on.chi', 'show_queue\n')}`);

@@ -1,4 +1,4 @@
-/** The commands on a directory whose members have changed. */
+/** Tests CLI commands on a data directory whose cluster has had membership changes. */
 import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -10,7 +10,10 @@ import { balsaHere } from '../in-process.js';
 
 const timeout = ['--timeout-ms', '60000'];
 
-/** n2, n3 and n4, which has a disk of its own. The directory of n1 has come back from a backup. */
+/**
+ * Creates a cluster of n2, n3 and n4, with n4 in a separate directory. The directory of the removed
+ * node n1 is then restored from a backup.
+ */
 async function changedCluster(t: ExecutionContext): Promise<{ dataDir: string; disk: string }> {
   const [dataDir, disk, backup] = [directoryOf(t), directoryOf(t), directoryOf(t)];
   await withCluster({ dataDir }, (cluster) => cluster.set('k', 'old'));
@@ -30,63 +33,72 @@ async function printed(t: ExecutionContext, ...words: string[]): Promise<string>
   return stdout;
 }
 
-soak('status, log and get see the present nodes, wherever they are', async (t) => {
-  const { dataDir, disk } = await changedCluster(t);
+soak(
+  'status, log and get use the current members, including a node in a separate directory',
+  async (t) => {
+    const { dataDir, disk } = await changedCluster(t);
 
-  const { nodes } = JSON.parse(await printed(t, 'status', '--data-dir', dataDir, '--json'));
+    const { nodes } = JSON.parse(await printed(t, 'status', '--data-dir', dataDir, '--json'));
 
-  t.deepEqual(
-    nodes.map(({ id }) => id),
-    ['n2', 'n3', 'n4'],
-  );
-  t.regex(await printed(t, 'log', 'inspect', join(dataDir, 'n2')), /joint: n1 n2 n3 to n2 n3 n4/);
-  t.regex(await printed(t, 'get', 'k', '--data-dir', dataDir, ...timeout), /new/);
-  rmSync(disk, { recursive: true });
-  const { exitCode, stderr } = await balsaHere(['log', 'verify', dataDir]);
-  t.is(exitCode, 1);
-  t.regex(stderr, /of n4 \(cluster .*\) are missing/);
-  await printed(t, 'log', 'rebuild', disk, join(dataDir, 'n2'), join(dataDir, 'n3'));
-  t.is(await contentsOf({ dataDir }), 'n2 n3 n4: new');
-});
-
-soak('an export makes a new cluster, and replaces the state of a changed one', async (t) => {
-  const { dataDir } = await changedCluster(t);
-  const [file, other] = [join(directoryOf(t), 'backup'), directoryOf(t)];
-
-  t.regex(
-    await printed(t, 'snapshot', 'export', file, '--data-dir', dataDir),
-    /includes every acknowledged write/,
-  );
-
-  await printed(t, 'snapshot', 'import', file, '--data-dir', other, '--nodes', '1');
-  t.is(await contentsOf({ dataDir: other }), 'n1: new');
-  await withCluster({ dataDir }, async (cluster) => {
-    await cluster.removeNode('n2');
-    await cluster.set('k', 'newer');
-  });
-  const refused = await balsaHere(['snapshot', 'import', file, '--data-dir', dataDir]);
-  t.regex(refused.stderr, /already contains data/);
-  await printed(t, 'snapshot', 'import', file, '--data-dir', dataDir, '--replace');
-  t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4: new');
-});
-
-soak('migrate reads and writes a changed cluster, and a dry run leaves it alone', async (t) => {
-  const { dataDir, disk } = await changedCluster(t);
-  const other = directoryOf(t);
-  const before = [dataDir, disk].map(filesBelow);
-
-  await printed(t, 'migrate', '--from', dataDir, '--to', other, '--dry-run');
-
-  t.deepEqual([dataDir, disk].map(filesBelow), before);
-  await printed(t, 'migrate', '--from', dataDir, '--to', other);
-  t.is(await contentsOf({ dataDir: other }), 'n1 n2 n3: new');
-  await withCluster({ dataDir: other }, (cluster) => cluster.set('k', 'back'));
-  await printed(t, 'migrate', '--from', other, '--to', dataDir, '--replace');
-  t.is(await contentsOf({ dataDir }), 'n2 n3 n4: back');
-});
+    t.deepEqual(
+      nodes.map(({ id }) => id),
+      ['n2', 'n3', 'n4'],
+    );
+    t.regex(await printed(t, 'log', 'inspect', join(dataDir, 'n2')), /joint: n1 n2 n3 to n2 n3 n4/);
+    t.regex(await printed(t, 'get', 'k', '--data-dir', dataDir, ...timeout), /new/);
+    rmSync(disk, { recursive: true });
+    const { exitCode, stderr } = await balsaHere(['log', 'verify', dataDir]);
+    t.is(exitCode, 1);
+    t.regex(stderr, /of n4 \(cluster .*\) are missing/);
+    await printed(t, 'log', 'rebuild', disk, join(dataDir, 'n2'), join(dataDir, 'n3'));
+    t.is(await contentsOf({ dataDir }), 'n2 n3 n4: new');
+  },
+);
 
 soak(
-  "the first initial member's path leads to the running cluster, even after its removal",
+  'snapshot import can create a new cluster, or with --replace overwrite one whose members changed',
+  async (t) => {
+    const { dataDir } = await changedCluster(t);
+    const [file, other] = [join(directoryOf(t), 'backup'), directoryOf(t)];
+
+    t.regex(
+      await printed(t, 'snapshot', 'export', file, '--data-dir', dataDir),
+      /includes every acknowledged write/,
+    );
+
+    await printed(t, 'snapshot', 'import', file, '--data-dir', other, '--nodes', '1');
+    t.is(await contentsOf({ dataDir: other }), 'n1: new');
+    await withCluster({ dataDir }, async (cluster) => {
+      await cluster.removeNode('n2');
+      await cluster.set('k', 'newer');
+    });
+    const refused = await balsaHere(['snapshot', 'import', file, '--data-dir', dataDir]);
+    t.regex(refused.stderr, /already contains data/);
+    await printed(t, 'snapshot', 'import', file, '--data-dir', dataDir, '--replace');
+    t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4: new');
+  },
+);
+
+soak(
+  'migrate copies from and to a cluster whose members changed, and --dry-run changes no file',
+  async (t) => {
+    const { dataDir, disk } = await changedCluster(t);
+    const other = directoryOf(t);
+    const before = [dataDir, disk].map(filesBelow);
+
+    await printed(t, 'migrate', '--from', dataDir, '--to', other, '--dry-run');
+
+    t.deepEqual([dataDir, disk].map(filesBelow), before);
+    await printed(t, 'migrate', '--from', dataDir, '--to', other);
+    t.is(await contentsOf({ dataDir: other }), 'n1 n2 n3: new');
+    await withCluster({ dataDir: other }, (cluster) => cluster.set('k', 'back'));
+    await printed(t, 'migrate', '--from', other, '--to', dataDir, '--replace');
+    t.is(await contentsOf({ dataDir }), 'n2 n3 n4: back');
+  },
+);
+
+soak(
+  "--data-dir with the first initial member's path finds the running cluster, even after that member's removal",
   async (t) => {
     const [a, b, c] = [directoryOf(t), directoryOf(t), directoryOf(t)];
     const options = { nodes: ['a', 'b'], dataDir: { a, b } };

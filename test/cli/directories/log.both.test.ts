@@ -1,3 +1,4 @@
+/** Tests `balsa log verify`, `inspect` and `rebuild` on the data directory of a closed cluster. */
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -16,7 +17,7 @@ async function closedCluster(t: ExecutionContext, writes = 20): Promise<string> 
 }
 
 test.serial(
-  'balsa log verify reads all nodes of a cluster; damage is named, with exit code 1 @slow',
+  'balsa log verify checks every node, and reports a corrupt record with its offset and exit code 1 @slow',
   async (t) => {
     const dataDir = await closedCluster(t);
 
@@ -59,46 +60,55 @@ test.serial(
   },
 );
 
-test.serial('a node whose directory was lost is rebuilt, and serves @slow', async (t) => {
-  const dataDir = await closedCluster(t);
-  const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
-    string,
-    string,
-    string,
-  ];
-  rmSync(n2, { recursive: true });
+test.serial(
+  'balsa log rebuild recreates a deleted node directory, and the node then rejoins the cluster @slow',
+  async (t) => {
+    const dataDir = await closedCluster(t);
+    const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
+      string,
+      string,
+      string,
+    ];
+    rmSync(n2, { recursive: true });
 
-  const rebuilt = await balsaHere(['log', 'rebuild', n2, n1, n3]);
+    const rebuilt = await balsaHere(['log', 'rebuild', n2, n1, n3]);
 
-  t.is(rebuilt.exitCode, 0, rebuilt.stderr);
-  t.regex(rebuilt.stdout, /Rebuilt n2 in .*n2 from .*, with entries up to index \d+ and term \d+/);
-  await using cluster = await createCluster({ dataDir });
-  const { index } = await cluster.set('after', 1);
-  await cluster.waitForApplied(index, { nodes: cluster.nodes });
-  t.truthy((await cluster.waitForConverged()).digest);
-  t.is(await cluster.get('k19'), 19);
-  t.true(cluster.status().nodes.every(({ failure }) => failure === undefined));
-});
-
-soak('a damaged directory is set aside, not thrown away', async (t) => {
-  const dataDir = await closedCluster(t);
-  const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
-    string,
-    string,
-    string,
-  ];
-  damageLog(n3);
-
-  const rebuilt = await balsaHere(['log', 'rebuild', n3, n1, n2]);
-
-  t.is(rebuilt.exitCode, 0, rebuilt.stderr);
-  t.true(readdirSync(join(n3, 'set-aside-1')).includes('0000000001.wal'));
-  await using cluster = await createCluster({ dataDir });
-  t.is(await cluster.get('k0'), 0);
-});
+    t.is(rebuilt.exitCode, 0, rebuilt.stderr);
+    t.regex(
+      rebuilt.stdout,
+      /Rebuilt n2 in .*n2 from .*, with entries up to index \d+ and term \d+/,
+    );
+    await using cluster = await createCluster({ dataDir });
+    const { index } = await cluster.set('after', 1);
+    await cluster.waitForApplied(index, { nodes: cluster.nodes });
+    t.truthy((await cluster.waitForConverged()).digest);
+    t.is(await cluster.get('k19'), 19);
+    t.true(cluster.status().nodes.every(({ failure }) => failure === undefined));
+  },
+);
 
 soak(
-  'a node is rebuilt from all others or not at all, and never under a running cluster',
+  "balsa log rebuild moves a damaged node's files to a set-aside folder instead of deleting them",
+  async (t) => {
+    const dataDir = await closedCluster(t);
+    const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
+      string,
+      string,
+      string,
+    ];
+    damageLog(n3);
+
+    const rebuilt = await balsaHere(['log', 'rebuild', n3, n1, n2]);
+
+    t.is(rebuilt.exitCode, 0, rebuilt.stderr);
+    t.true(readdirSync(join(n3, 'set-aside-1')).includes('0000000001.wal'));
+    await using cluster = await createCluster({ dataDir });
+    t.is(await cluster.get('k0'), 0);
+  },
+);
+
+soak(
+  'balsa log rebuild fails unless it is given all other nodes and the cluster is closed',
   async (t) => {
     const dataDir = await closedCluster(t);
     const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
@@ -127,7 +137,7 @@ const losses: Readonly<Record<string, (node: (id: string) => string, other: stri
   'has lost its identity': (node) => rmSync(join(node('n2'), 'identity.json')),
   'has lost its log': (node) => rmSync(join(node('n2'), '0000000001.wal')),
   'is a copy of another node': (node) => cpSync(node('n1'), node('n2'), { recursive: true }),
-  'is of another cluster': (node, other) =>
+  'belongs to another cluster': (node, other) =>
     cpSync(join(other, 'n2'), node('n2'), { recursive: true }),
 };
 
@@ -144,7 +154,7 @@ for (const [what, lose] of Object.entries(losses)) {
   });
 }
 
-soak('balsa log verify does not pass a single node without its identity', async (t) => {
+soak('balsa log verify fails for a node directory without identity.json', async (t) => {
   const directory = join(await closedCluster(t, 1), 'n1');
   rmSync(join(directory, 'identity.json'));
 

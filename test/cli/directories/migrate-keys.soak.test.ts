@@ -1,4 +1,4 @@
-/** `balsa migrate` with keys that only the embedded store accepts. */
+/** Tests `balsa migrate` with keys that the embedded store accepts but a store on etcd does not. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';

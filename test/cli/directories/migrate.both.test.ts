@@ -1,4 +1,7 @@
-/** `balsa migrate` between clusters on disk and exported snapshots; `test/etcd` has a real etcd. */
+/**
+ * Tests `balsa migrate` between data directories and from export files. The tests with a real etcd
+ * are in `test/etcd`.
+ */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -9,7 +12,7 @@ import { balsaHere } from '../in-process.js';
 
 const date = new Date(0);
 
-/** A closed cluster of one node, and a place for another one. */
+/** Creates a closed single-node cluster, and returns its path and an unused target path. */
 async function places(
   t: ExecutionContext,
 ): Promise<{ from: string; to: string; directory: string }> {
@@ -20,22 +23,25 @@ async function places(
   return { directory, from, to: join(directory, 'to') };
 }
 
-soak('all keys of a closed cluster go into a new one, and are verified', async (t) => {
-  const { from, to } = await places(t);
+soak(
+  'migrate copies all keys of a closed cluster to a new one, keeps their leases, and verifies the copy',
+  async (t) => {
+    const { from, to } = await places(t);
 
-  const { exitCode, stdout, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
+    const { exitCode, stdout, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
 
-  t.is(exitCode, 0, stderr);
-  t.regex(stdout, /3 keys at revision \d{15,} \(1 with a lease\), /);
-  t.regex(stdout, /3 keys set, 0 deleted, 0 unchanged\n/);
-  t.regex(stdout, /old fencing tokens and 'since' revisions are not valid/);
-  t.regex(stdout, /Verified: .* \(digest 2-\w{16}\)\.\n$/);
-  await using store = await openStore({ dataDir: to, threads: 0 });
-  t.deepEqual(await store.getMany(['a', 'b', 'leased']), [date, 'text', 1]);
-  t.not((await store.entry('leased'))?.leaseId, undefined);
-});
+    t.is(exitCode, 0, stderr);
+    t.regex(stdout, /3 keys at revision \d{15,} \(1 with a lease\), /);
+    t.regex(stdout, /3 keys set, 0 deleted, 0 unchanged\n/);
+    t.regex(stdout, /old fencing tokens and 'since' revisions are not valid/);
+    t.regex(stdout, /Verified: .* \(digest 2-\w{16}\)\.\n$/);
+    await using store = await openStore({ dataDir: to, threads: 0 });
+    t.deepEqual(await store.getMany(['a', 'b', 'leased']), [date, 'text', 1]);
+    t.not((await store.entry('leased'))?.leaseId, undefined);
+  },
+);
 
-soak('a dry run makes no directory', async (t) => {
+soak('--dry-run reports what it would copy and does not create the target directory', async (t) => {
   const { from, to } = await places(t);
 
   const { exitCode, stdout } = await balsaHere([
@@ -50,7 +56,7 @@ soak('a dry run makes no directory', async (t) => {
   t.false(existsSync(to));
 });
 
-soak('a non-empty target is rejected unless replacing it is allowed', async (t) => {
+soak('a non-empty target is rejected unless --replace is given', async (t) => {
   const { directory, from, to } = await places(t);
   const file = join(directory, 'backup');
   t.is((await balsaHere(['snapshot', 'export', file, '--data-dir', from])).exitCode, 0);
@@ -74,34 +80,37 @@ soak('a non-empty target is rejected unless replacing it is allowed', async (t) 
   t.deepEqual(await store.getMany(['a', 'b', 'other']), [date, 'text', undefined]);
 });
 
-test.serial('a source or an option that cannot be used is named', async (t) => {
-  const directory = directoryOf(t);
-  const to = join(directory, 'to');
-  const text = join(directory, 'text');
-  writeFileSync(text, 'no JSON');
-  const cases: readonly (readonly [string, ...string[]])[] = [
-    ['missing .--from. does not exist', '--from', join(directory, 'missing')],
-    ['does not contain a cluster', '--from', directory],
-    ['RAFT_SNAPSHOT_FOREIGN', '--from', text],
-    ['.etcd://. for --from is not a valid etcd URL', '--from', 'etcd://'],
-    [
-      'Cannot read the JSON file .* for --from-options: .*JSON',
-      '--from',
-      text,
-      '--from-options',
-      text,
-    ],
-  ];
+test.serial(
+  'an unusable --from or --from-options is reported, and the target is not created',
+  async (t) => {
+    const directory = directoryOf(t);
+    const to = join(directory, 'to');
+    const text = join(directory, 'text');
+    writeFileSync(text, 'no JSON');
+    const cases: readonly (readonly [string, ...string[]])[] = [
+      ['missing .--from. does not exist', '--from', join(directory, 'missing')],
+      ['does not contain a cluster', '--from', directory],
+      ['RAFT_SNAPSHOT_FOREIGN', '--from', text],
+      ['.etcd://. for --from is not a valid etcd URL', '--from', 'etcd://'],
+      [
+        'Cannot read the JSON file .* for --from-options: .*JSON',
+        '--from',
+        text,
+        '--from-options',
+        text,
+      ],
+    ];
 
-  for (const [said, ...words] of cases) {
-    const { exitCode, stderr } = await balsaHere(['migrate', '--to', to, ...words]);
-    t.not(exitCode, 0);
-    t.regex(stderr, new RegExp(said));
-  }
-  t.false(existsSync(to));
-});
+    for (const [said, ...words] of cases) {
+      const { exitCode, stderr } = await balsaHere(['migrate', '--to', to, ...words]);
+      t.not(exitCode, 0);
+      t.regex(stderr, new RegExp(said));
+    }
+    t.false(existsSync(to));
+  },
+);
 
-soak('--replace gives a key with the same value the time that it has in the source', async (t) => {
+soak('--replace rewrites a key whose value is the same but whose TTL differs', async (t) => {
   const [from, to] = [directoryOf(t), directoryOf(t)];
   for (const [dataDir, ttlMs] of [
     [from, 9e6],

@@ -1,3 +1,8 @@
+/**
+ * Tests `openNodeDirectory()`, which gives each chistributed node process a temporary data
+ * directory. The broker is the chistributed process that starts the nodes and routes their
+ * messages.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
@@ -16,7 +21,7 @@ function node(name: string, peers: readonly string[], port = 23_311): NodeArgume
   return { name, peers, pubEndpoint: endpoint, routerEndpoint: endpoint, debug: false };
 }
 
-test.serial('a node finds its directory again as long as its broker lives', (t) => {
+test.serial('a node gets the same private directory again while its broker is running', (t) => {
   const first = openNodeDirectory(node('a', ['b', 'c']));
 
   t.is(openNodeDirectory(node('a', ['c', 'b'])), first);
@@ -24,7 +29,7 @@ test.serial('a node finds its directory again as long as its broker lives', (t) 
   t.is(statSync(first).mode & 0o077, 0);
 });
 
-test.serial('nodes, brokers and ports do not meet', (t) => {
+test.serial('a different node name, port or broker gets a different directory', (t) => {
   const directories = [
     openNodeDirectory(node('a', ['b'])),
     openNodeDirectory(node('b', ['a'])),
@@ -51,7 +56,7 @@ test.serial(
 );
 
 test.serial(
-  'directories of brokers that are gone are removed, those of others are let be',
+  'the directories of an exited broker are deleted, while those of running brokers are kept',
   async (t) => {
     const broker = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
     await once(broker, 'spawn');

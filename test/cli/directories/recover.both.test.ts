@@ -1,4 +1,7 @@
-/** `balsa member recover`. The power fails during it in `members-power.both.test.ts`. */
+/**
+ * Tests `balsa member recover`, which forms a new cluster from the surviving nodes after a majority
+ * was lost. `members-power.both.test.ts` tests power failures during the recovery.
+ */
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
@@ -22,27 +25,30 @@ function writeAll(options: object, value: unknown): Promise<unknown> {
   });
 }
 
-soak('the survivor becomes a cluster only with the flag, and the lost stay out', async (t) => {
-  const [dataDir, away] = [directoryOf(t), directoryOf(t)];
-  await writeAll({ dataDir, size: 3 }, 1);
-  for (const id of ['n1', 'n2']) renameSync(join(dataDir, id), join(away, id));
-  await t.throwsAsync(createCluster({ dataDir }), { message: /balsa member recover/ });
-  const before = filesBelow(dataDir);
+soak(
+  'recovery from one survivor requires --accept-data-loss, and lost nodes that reappear are ignored',
+  async (t) => {
+    const [dataDir, away] = [directoryOf(t), directoryOf(t)];
+    await writeAll({ dataDir, size: 3 }, 1);
+    for (const id of ['n1', 'n2']) renameSync(join(dataDir, id), join(away, id));
+    await t.throwsAsync(createCluster({ dataDir }), { message: /balsa member recover/ });
+    const before = filesBelow(dataDir);
 
-  const told = await recover(dataDir);
+    const told = await recover(dataDir);
 
-  t.is(told.exitCode, 1);
-  t.regex(told.stdout, /n3 survived.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
-  t.regex(told.stdout, /revisions and fencing tokens skip ahead/);
-  t.deepEqual(filesBelow(dataDir), before);
-  t.like(await recover(dataDir, accept), { exitCode: 0, stderr: '' });
-  t.is(await contentsOf({ dataDir, size: 3, threads: 3 }), 'n3: 1');
-  await writeAll({ dataDir }, 2);
-  cpSync(away, dataDir, { recursive: true });
-  await withCluster({ dataDir, size: 3 }, (cluster) => cluster.resize(3));
-  t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4 n5: 2');
-  t.is((await balsaHere(['status', '--data-dir', dataDir])).exitCode, 0);
-});
+    t.is(told.exitCode, 1);
+    t.regex(told.stdout, /n3 survived.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
+    t.regex(told.stdout, /revisions and fencing tokens skip ahead/);
+    t.deepEqual(filesBelow(dataDir), before);
+    t.like(await recover(dataDir, accept), { exitCode: 0, stderr: '' });
+    t.is(await contentsOf({ dataDir, size: 3, threads: 3 }), 'n3: 1');
+    await writeAll({ dataDir }, 2);
+    cpSync(away, dataDir, { recursive: true });
+    await withCluster({ dataDir, size: 3 }, (cluster) => cluster.resize(3));
+    t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4 n5: 2');
+    t.is((await balsaHere(['status', '--data-dir', dataDir])).exitCode, 0);
+  },
+);
 
 test.serial(
   'a cluster that is running or still has a majority is rejected and left untouched',
@@ -66,33 +72,39 @@ test.serial(
   },
 );
 
-soak('all survivors get the most advanced log, with its custom machine', async (t) => {
-  const dataDir = directoryOf(t);
-  const stateMachine = new URL('../../releases/fixtures/list-machine.js', import.meta.url);
-  const options = { dataDir, size: 5, stateMachine, threads: 5 };
-  const state = await withCluster(options, async (cluster) => {
-    await cluster.crash('n1', { restart: false });
-    // These make a snapshot when the nodes close.
-    for (const key of ['a', 'b', 'c']) await cluster.set(key, 'x'.repeat(400_000));
-    await cluster.submit('one');
-    await cluster.set('k', 1);
-    await cluster.get('k', { node: 'n2' });
-    return await cluster.query('all');
-  });
-  for (const id of ['n3', 'n4']) rmSync(join(dataDir, id), { recursive: true });
-  writeFileSync(join(dataDir, 'n5', 'identity.json'), 'damaged');
+soak(
+  'all survivors receive the most advanced log, including the state of a custom state machine',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const stateMachine = new URL('../../releases/fixtures/list-machine.js', import.meta.url);
+    const options = { dataDir, size: 5, stateMachine, threads: 5 };
+    const state = await withCluster(options, async (cluster) => {
+      await cluster.crash('n1', { restart: false });
+      // These large values cause a snapshot when the nodes close.
+      for (const key of ['a', 'b', 'c']) await cluster.set(key, 'x'.repeat(400_000));
+      await cluster.submit('one');
+      await cluster.set('k', 1);
+      await cluster.get('k', { node: 'n2' });
+      return await cluster.query('all');
+    });
+    for (const id of ['n3', 'n4']) rmSync(join(dataDir, id), { recursive: true });
+    writeFileSync(join(dataDir, 'n5', 'identity.json'), 'damaged');
 
-  t.regex((await recover(dataDir, accept)).stdout, /has voters n1 n2, starting from the log of n2/);
+    t.regex(
+      (await recover(dataDir, accept)).stdout,
+      /has voters n1 n2, starting from the log of n2/,
+    );
 
-  t.regex(JSON.stringify(state), /one/);
-  await withCluster(options, async (cluster) => {
-    t.is(await cluster.get('k', { node: 'n1' }), 1);
-    t.deepEqual(await cluster.query('all'), state);
-  });
-  await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_WRONG_MACHINE' });
-});
+    t.regex(JSON.stringify(state), /one/);
+    await withCluster(options, async (cluster) => {
+      t.is(await cluster.get('k', { node: 'n1' }), 1);
+      t.deepEqual(await cluster.query('all'), state);
+    });
+    await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_WRONG_MACHINE' });
+  },
+);
 
-soak('a learner takes over when the only voter is damaged', async (t) => {
+soak('a learner becomes the voter when the only voter is damaged', async (t) => {
   const dataDir = directoryOf(t);
   await withCluster({ dataDir, size: 1 }, (cluster) => cluster.addNode('x', { learner: true }));
   await writeAll({ dataDir }, 1);
@@ -105,30 +117,33 @@ soak('a learner takes over when the only voter is damaged', async (t) => {
   t.is(await contentsOf({ dataDir, size: 1 }), 'x: 1');
 });
 
-soak('with a path for each node, lost disks that come back never win', async (t) => {
-  const root = directoryOf(t);
-  const dataDir = { a: join(root, '1'), b: join(root, '2'), c: join(root, '3') };
-  const options = { nodes: ['a', 'b', 'c'], dataDir };
-  await writeAll(options, 1);
-  for (const path of [dataDir.a, dataDir.b]) renameSync(path, `${path}-away`);
-  const paths = Object.entries(dataDir).map(([id, path]) => `${id}=${path}`);
+soak(
+  'with a separate path for each node, lost directories that reappear never override the recovered data',
+  async (t) => {
+    const root = directoryOf(t);
+    const dataDir = { a: join(root, '1'), b: join(root, '2'), c: join(root, '3') };
+    const options = { nodes: ['a', 'b', 'c'], dataDir };
+    await writeAll(options, 1);
+    for (const path of [dataDir.a, dataDir.b]) renameSync(path, `${path}-away`);
+    const paths = Object.entries(dataDir).map(([id, path]) => `${id}=${path}`);
 
-  t.is((await balsaHere(['member', 'recover', ...paths, accept])).exitCode, 0);
+    t.is((await balsaHere(['member', 'recover', ...paths, accept])).exitCode, 0);
 
-  await withCluster(options, async (cluster) => {
-    await cluster.replaceNode('c', { name: 'd', dataDir: join(root, '4') });
-    await cluster.set('k', 2);
-  });
-  for (const path of [dataDir.a, dataDir.b]) {
-    rmSync(path, { recursive: true, force: true });
-    renameSync(`${path}-away`, path);
-  }
-  t.is(await contentsOf(options), 'd: 2');
-  rmSync(join(root, '4'), { recursive: true });
-  await t.throwsAsync(contentsOf(options), { code: 'RAFT_STORAGE_LOST' });
-});
+    await withCluster(options, async (cluster) => {
+      await cluster.replaceNode('c', { name: 'd', dataDir: join(root, '4') });
+      await cluster.set('k', 2);
+    });
+    for (const path of [dataDir.a, dataDir.b]) {
+      rmSync(path, { recursive: true, force: true });
+      renameSync(`${path}-away`, path);
+    }
+    t.is(await contentsOf(options), 'd: 2');
+    rmSync(join(root, '4'), { recursive: true });
+    await t.throwsAsync(contentsOf(options), { code: 'RAFT_STORAGE_LOST' });
+  },
+);
 
-soak('the members are read from the log if no membership record is left', async (t) => {
+soak('the members are read from the log if every members.json is missing', async (t) => {
   const dataDir = directoryOf(t);
   await withCluster({ dataDir, size: 1 }, async (cluster) => {
     await cluster.replaceNode('n1');

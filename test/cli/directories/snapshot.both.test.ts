@@ -1,3 +1,4 @@
+/** Tests `balsa snapshot export` and `balsa snapshot import`, mostly on closed data directories. */
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
@@ -18,7 +19,7 @@ import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
 import { balsaHere } from '../in-process.js';
 
-/** The directory of a cluster that has `k` and is closed, and a place beside it. */
+/** Creates a closed cluster that contains the key `k`, and a path for a backup next to it. */
 async function closedCluster(
   t: ExecutionContext,
 ): Promise<{ directory: string; dataDir: string; file: string }> {
@@ -30,7 +31,7 @@ async function closedCluster(
 }
 
 test.serial(
-  'balsa snapshot export and import move a closed cluster into one of another size @slow',
+  'balsa snapshot export and import copy a closed cluster into a new one of a different size @slow',
   async (t) => {
     const { directory, dataDir, file } = await closedCluster(t);
 
@@ -56,7 +57,7 @@ test.serial(
 );
 
 soak(
-  'if the process has no socket, the newest saved state is exported and the command says so',
+  'on a locked directory without a socket, --allow-stale exports the newest snapshot with a warning',
   async (t) => {
     const { dataDir, file } = await closedCluster(t);
     const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--timeout-ms', '300'];
@@ -87,7 +88,7 @@ soak(
   },
 );
 
-soak('a node whose identity is damaged keeps nobody from backing the others up', async (t) => {
+soak("the export succeeds even if one node's identity.json is damaged", async (t) => {
   const { dataDir, file } = await closedCluster(t);
   const identity = join(dataDir, 'n1', 'identity.json');
   const sound = readFileSync(identity, 'utf8');
@@ -99,103 +100,115 @@ soak('a node whose identity is damaged keeps nobody from backing the others up',
   }
 });
 
-soak('nodes of two clusters in one directory are not taken for one', async (t) => {
-  const directory = directoryOf(t);
-  const file = join(directory, 'backup');
-  const [one, two] = [join(directory, 'one'), join(directory, 'two')];
-  for (const dataDir of [one, two]) {
-    await using cluster = await createCluster({ dataDir });
-    await cluster.set('whose', dataDir);
-  }
-  cpSync(join(two, 'n2'), join(one, 'm2'), { recursive: true });
+soak(
+  'the export ignores a node of another cluster that was copied into the data directory',
+  async (t) => {
+    const directory = directoryOf(t);
+    const file = join(directory, 'backup');
+    const [one, two] = [join(directory, 'one'), join(directory, 'two')];
+    for (const dataDir of [one, two]) {
+      await using cluster = await createCluster({ dataDir });
+      await cluster.set('whose', dataDir);
+    }
+    cpSync(join(two, 'n2'), join(one, 'm2'), { recursive: true });
 
-  const exported = await balsaHere(['snapshot', 'export', file, '--data-dir', one]);
+    const exported = await balsaHere(['snapshot', 'export', file, '--data-dir', one]);
 
-  t.is(exported.exitCode, 0, exported.stderr);
-  await using restored = await createCluster({ restoreFrom: file, threads: 0 });
-  t.is(await restored.get('whose'), one);
-  await using cluster = await createCluster({ dataDir: one });
-  t.is(await cluster.get('whose'), one);
-});
+    t.is(exported.exitCode, 0, exported.stderr);
+    await using restored = await createCluster({ restoreFrom: file, threads: 0 });
+    t.is(await restored.get('whose'), one);
+    await using cluster = await createCluster({ dataDir: one });
+    t.is(await cluster.get('whose'), one);
+  },
+);
 
-test.serial('balsa snapshot names what cannot be used', async (t) => {
-  const directory = directoryOf(t);
-  const file = join(directory, 'backup');
-  writeFileSync(file, 'a text');
+test.serial(
+  'a directory without a cluster, a missing backup and a file that is not a backup are each reported',
+  async (t) => {
+    const directory = directoryOf(t);
+    const file = join(directory, 'backup');
+    writeFileSync(file, 'a text');
 
-  const unused = join(directory, 'unused');
-  const nothing = await balsaHere(['snapshot', 'export', unused, '--data-dir', directory]);
-  const [missing, foreign] = await Promise.all(
-    [join(directory, 'missing'), file].map((path) =>
-      balsaHere(['snapshot', 'import', path, '--data-dir', join(directory, 'new')]),
-    ),
-  );
+    const unused = join(directory, 'unused');
+    const nothing = await balsaHere(['snapshot', 'export', unused, '--data-dir', directory]);
+    const [missing, foreign] = await Promise.all(
+      [join(directory, 'missing'), file].map((path) =>
+        balsaHere(['snapshot', 'import', path, '--data-dir', join(directory, 'new')]),
+      ),
+    );
 
-  t.is(nothing.exitCode, 2);
-  t.regex(nothing.stderr, /does not contain a cluster/);
-  t.is(missing?.exitCode, 2);
-  t.regex(missing?.stderr ?? '', /Cannot read the backup .*missing: ENOENT/);
-  t.is(foreign?.exitCode, 1);
-  t.regex(foreign?.stderr ?? '', /FOREIGN: .*backup is not a backup file exported by balsa/);
-  t.is(readFileSync(file, 'utf8'), 'a text');
-  t.false(existsSync(join(directory, 'new')), 'no cluster is founded for it');
-});
+    t.is(nothing.exitCode, 2);
+    t.regex(nothing.stderr, /does not contain a cluster/);
+    t.is(missing?.exitCode, 2);
+    t.regex(missing?.stderr ?? '', /Cannot read the backup .*missing: ENOENT/);
+    t.is(foreign?.exitCode, 1);
+    t.regex(foreign?.stderr ?? '', /FOREIGN: .*backup is not a backup file exported by balsa/);
+    t.is(readFileSync(file, 'utf8'), 'a text');
+    t.false(existsSync(join(directory, 'new')), 'no cluster is founded for it');
+  },
+);
 
-soak('a custom state machine is restored without its module', async (t) => {
-  const directory = directoryOf(t);
-  const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
-  const stateMachine = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
-  {
-    await using cluster = await createCluster({ size: 1, stateMachine });
-    await cluster.submit({ kind: 'add', by: 7 });
-    await cluster.exportSnapshot(file);
-  }
+soak(
+  "a backup with a custom state machine can be imported without the state machine's module",
+  async (t) => {
+    const directory = directoryOf(t);
+    const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
+    const stateMachine = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+    {
+      await using cluster = await createCluster({ size: 1, stateMachine });
+      await cluster.submit({ kind: 'add', by: 7 });
+      await cluster.exportSnapshot(file);
+    }
 
-  const words = ['snapshot', 'import', file, '--data-dir', dataDir, '--nodes', '1'];
-  const imported = await balsaHere(words);
-  const again = await balsaHere(words);
+    const words = ['snapshot', 'import', file, '--data-dir', dataDir, '--nodes', '1'];
+    const imported = await balsaHere(words);
+    const again = await balsaHere(words);
 
-  t.is(imported.exitCode, 0, imported.stderr);
-  t.is(again.exitCode, 2);
-  t.regex(again.stderr, /n1, because it already contains data\. Use a new directory/);
-  await using cluster = await createCluster({ size: 1, dataDir, stateMachine });
-  t.like((await cluster.submit({ kind: 'add', by: 1 })).result, { total: 8 });
-});
+    t.is(imported.exitCode, 0, imported.stderr);
+    t.is(again.exitCode, 2);
+    t.regex(again.stderr, /n1, because it already contains data\. Use a new directory/);
+    await using cluster = await createCluster({ size: 1, dataDir, stateMachine });
+    t.like((await cluster.submit({ kind: 'add', by: 1 })).result, { total: 8 });
+  },
+);
 
-soak('a closed cluster with machines is exported whole, or not at all', async (t) => {
-  const directory = directoryOf(t);
-  const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
-  const url = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
-  const options = { size: 1, threads: 0, stateMachine: url, machines: { books: url } };
-  const run = (...words: string[]) =>
-    balsaHere(['snapshot', 'export', '--data-dir', dataDir, ...words]);
-  // The restore leaves a snapshot in the directory. The second command is only in the log.
-  for (const place of [{}, { dataDir, restoreFrom: file }]) {
-    await using cluster = await createCluster({ ...options, ...place });
-    await cluster.submit({ kind: 'add', by: 7 });
-    await cluster.exportSnapshot(file);
-    await cluster.crash('n1', { restart: false });
-  }
-  const complete = readFileSync(file);
-  const flags = [
-    '--state-machine',
-    fileURLToPath(url),
-    '--machines',
-    `books=${fileURLToPath(url)}`,
-  ];
+soak(
+  'exporting a closed cluster needs the modules of its custom state machines, or else --allow-stale',
+  async (t) => {
+    const directory = directoryOf(t);
+    const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
+    const url = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+    const options = { size: 1, threads: 0, stateMachine: url, machines: { books: url } };
+    const run = (...words: string[]) =>
+      balsaHere(['snapshot', 'export', '--data-dir', dataDir, ...words]);
+    // The restore leaves a snapshot in the directory. The second command is only in the log.
+    for (const place of [{}, { dataDir, restoreFrom: file }]) {
+      await using cluster = await createCluster({ ...options, ...place });
+      await cluster.submit({ kind: 'add', by: 7 });
+      await cluster.exportSnapshot(file);
+      await cluster.crash('n1', { restart: false });
+    }
+    const complete = readFileSync(file);
+    const flags = [
+      '--state-machine',
+      fileURLToPath(url),
+      '--machines',
+      `books=${fileURLToPath(url)}`,
+    ];
 
-  const refused = await run(file);
+    const refused = await run(file);
 
-  t.is(refused.exitCode, 1);
-  t.regex(refused.stderr, /STALE: .* --machines books=FILE --state-machine FILE/);
-  t.regex((await run(file, '--allow-stale')).stderr, /STALE: .* export to another file/);
-  t.like(await run(file, ...flags.slice(2)), { exitCode: 2 });
-  t.deepEqual(readFileSync(file), complete);
-  t.regex((await run(`${file}2`, '--allow-stale')).stdout, /Later writes are not included/);
-  t.like(await run(`${file}2`, ...flags), { exitCode: 0, stderr: '' });
-  await using restored = await createCluster({ ...options, restoreFrom: `${file}2` });
-  t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 15 });
-});
+    t.is(refused.exitCode, 1);
+    t.regex(refused.stderr, /STALE: .* --machines books=FILE --state-machine FILE/);
+    t.regex((await run(file, '--allow-stale')).stderr, /STALE: .* export to another file/);
+    t.like(await run(file, ...flags.slice(2)), { exitCode: 2 });
+    t.deepEqual(readFileSync(file), complete);
+    t.regex((await run(`${file}2`, '--allow-stale')).stdout, /Later writes are not included/);
+    t.like(await run(`${file}2`, ...flags), { exitCode: 0, stderr: '' });
+    await using restored = await createCluster({ ...options, restoreFrom: `${file}2` });
+    t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 15 });
+  },
+);
 
 soak("no command bootstraps an empty cluster next to or inside a node's directory", async (t) => {
   const directory = directoryOf(t);
@@ -229,7 +242,7 @@ soak("no command bootstraps an empty cluster next to or inside a node's director
   t.is(await restored.get('k'), 'v');
 });
 
-test.serial('exportSnapshot replaces neither a file of a node nor a FIFO @slow', async (t) => {
+test.serial("exportSnapshot() does not overwrite a node's files or a FIFO @slow", async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
   const log = readdirSync(join(dataDir, 'n1')).find((name) => name.endsWith('.wal'));

@@ -1,4 +1,7 @@
-/** A copy of a store: complete, also after an interruption, and nothing is written twice. */
+/**
+ * Tests `copyStore()`, the core of `balsa migrate`: the copy is complete, can be resumed after an
+ * interruption, and writes only the keys that differ.
+ */
 
 import { Prng } from '../../../src/base/prng.js';
 import {
@@ -49,7 +52,7 @@ function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = 
 }
 
 test.serial(
-  'the copy has no custom machine, and so no records of its commands @slow',
+  'the idempotency records of custom state machine commands are not copied @slow',
   async (t) => {
     const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
     await using source = await createCluster({
@@ -69,38 +72,44 @@ test.serial(
   },
 );
 
-test.serial('a write that the source has done once is not done again in the copy', async (t) => {
-  const [source, target] = [await storeWith([]), await storeWith([])];
-  await source.increment('n', 1, { once: 'visit' });
+test.serial(
+  'idempotency records are copied, so a write applied in the source is not applied again in the target',
+  async (t) => {
+    const [source, target] = [await storeWith([]), await storeWith([])];
+    await source.increment('n', 1, { once: 'visit' });
 
-  t.like(await copy(source, target), { set: 1 });
+    t.like(await copy(source, target), { set: 1 });
 
-  t.is(await target.increment('n', 1, { once: 'visit' }), 1);
-  t.deepEqual(await textsIn(target), { n: '1' });
-});
+    t.is(await target.increment('n', 1, { once: 'visit' }), 1);
+    t.deepEqual(await textsIn(target), { n: '1' });
+  },
+);
 
-soak('only what differs is written, whatever was there', async (t) => {
-  const prng = new Prng(1);
-  for (let round = 0; round < 30; round += 1) {
-    const draw = (): [string, string][] => {
-      const keys = Array.from({ length: prng.int(0, 300) }, () => `${prng.int(0, 400)}`);
-      // UTF-16 has the last two in another order than UTF-8.
-      return [...keys, '\uffff', '\u{10000}'].map((key) => [key, `${prng.int(0, 2)}`]);
-    };
-    const [source, target] = [await storeWith(draw()), await storeWith(draw())];
-    const [wanted, before] = [await textsIn(source), await textsIn(target)];
+soak(
+  'for random sources and targets, the copy writes only the keys that differ and the stores end up equal',
+  async (t) => {
+    const prng = new Prng(1);
+    for (let round = 0; round < 30; round += 1) {
+      const draw = (): [string, string][] => {
+        const keys = Array.from({ length: prng.int(0, 300) }, () => `${prng.int(0, 400)}`);
+        // UTF-16 has the last two in another order than UTF-8.
+        return [...keys, '\uffff', '\u{10000}'].map((key) => [key, `${prng.int(0, 2)}`]);
+      };
+      const [source, target] = [await storeWith(draw()), await storeWith(draw())];
+      const [wanted, before] = [await textsIn(source), await textsIn(target)];
 
-    const { set, deleted, same } = await copy(source, target);
+      const { set, deleted, same } = await copy(source, target);
 
-    t.deepEqual(await textsIn(target), wanted);
-    t.is(same, Object.keys(wanted).filter((key) => wanted[key] === before[key]).length);
-    t.is(set, Object.keys(wanted).length - same);
-    t.is(deleted, Object.keys(before).filter((key) => !(key in wanted)).length);
-    t.is((await totalsOf(target, quiet)).digest, (await totalsOf(source, quiet)).digest);
-  }
-});
+      t.deepEqual(await textsIn(target), wanted);
+      t.is(same, Object.keys(wanted).filter((key) => wanted[key] === before[key]).length);
+      t.is(set, Object.keys(wanted).length - same);
+      t.is(deleted, Object.keys(before).filter((key) => !(key in wanted)).length);
+      t.is((await totalsOf(target, quiet)).digest, (await totalsOf(source, quiet)).digest);
+    }
+  },
+);
 
-test.serial('a dry run counts, and writes nothing', async (t) => {
+test.serial('a dry run counts the changes and writes nothing', async (t) => {
   const source = await storeWith([
     ['a', '1'],
     ['b', '22'],
@@ -113,26 +122,29 @@ test.serial('a dry run counts, and writes nothing', async (t) => {
   t.deepEqual(await textsIn(target), { c: '1' });
 });
 
-test.serial('an interrupted copy goes on @slow', async (t) => {
-  const source = await storeWith(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, `${at}`]));
-  const target = await storeWith([]);
-  const reason = new Error('enough');
-  const stop = new AbortController();
-  const tell = (done: number): void => {
-    if (done > 0.6) stop.abort(reason);
-  };
+test.serial(
+  'an interrupted copy can be run again, and skips the keys that were already copied @slow',
+  async (t) => {
+    const source = await storeWith(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, `${at}`]));
+    const target = await storeWith([]);
+    const reason = new Error('enough');
+    const stop = new AbortController();
+    const tell = (done: number): void => {
+      if (done > 0.6) stop.abort(reason);
+    };
 
-  t.is(
-    await t.throwsAsync(copy(source, target, { signal: stop.signal, reportProgress: tell })),
-    reason,
-  );
-  const some = await target.count();
-  const { same } = await copy(source, target);
+    t.is(
+      await t.throwsAsync(copy(source, target, { signal: stop.signal, reportProgress: tell })),
+      reason,
+    );
+    const some = await target.count();
+    const { same } = await copy(source, target);
 
-  t.true(some > 0 && some < 1_000);
-  t.is(same, some);
-  t.deepEqual(await textsIn(target), await textsIn(source));
-});
+    t.true(some > 0 && some < 1_000);
+    t.is(same, some);
+    t.deepEqual(await textsIn(target), await textsIn(source));
+  },
+);
 
 test.serial(
   'large values are copied one at a time, and an error from the target aborts the copy',
@@ -151,27 +163,33 @@ test.serial(
   },
 );
 
-test.serial('digests differ if a key, a value or their border does', async (t) => {
-  const stores = [[['a', '1']], [['a', '2']], [['b', '1']], [['a1', '']], []] as const;
-  const digests = await Promise.all(
-    stores.map(async (entries) => (await totalsOf(await storeWith(entries), quiet)).digest),
-  );
+test.serial(
+  'two stores have different digests if a key, a value or the boundary between them differs',
+  async (t) => {
+    const stores = [[['a', '1']], [['a', '2']], [['b', '1']], [['a1', '']], []] as const;
+    const digests = await Promise.all(
+      stores.map(async (entries) => (await totalsOf(await storeWith(entries), quiet)).digest),
+    );
 
-  t.is(new Set(digests).size, stores.length);
-});
+    t.is(new Set(digests).size, stores.length);
+  },
+);
 
-test.serial('without --replace, a key that comes to the target meanwhile stays', async (t) => {
-  const source = await storeWith([['a', 'copied']]);
-  const refusal = {
-    code: 'RAFT_INVALID_OPTION',
-    message: /wrote to the target \(--to\) during the copy/,
-  };
-  const [early, late] = [await storeWith([['b', 'theirs']]), await storeWith([])];
-  // It comes after the target was read, and before the write of the copy.
-  const tell = () => void late.set('a', Buffer.from('theirs'));
+test.serial(
+  'without --replace, a key written to the target during the copy is kept and the copy fails',
+  async (t) => {
+    const source = await storeWith([['a', 'copied']]);
+    const refusal = {
+      code: 'RAFT_INVALID_OPTION',
+      message: /wrote to the target \(--to\) during the copy/,
+    };
+    const [early, late] = [await storeWith([['b', 'theirs']]), await storeWith([])];
+    // This write happens after the copy has read the target, but before it writes to it.
+    const tell = () => void late.set('a', Buffer.from('theirs'));
 
-  await t.throwsAsync(copy(source, early, { mayReplace: false }), refusal);
-  await t.throwsAsync(copy(source, late, { mayReplace: false, reportProgress: tell }), refusal);
+    await t.throwsAsync(copy(source, early, { mayReplace: false }), refusal);
+    await t.throwsAsync(copy(source, late, { mayReplace: false, reportProgress: tell }), refusal);
 
-  t.like([await textsIn(early), await textsIn(late)], [{ b: 'theirs' }, { a: 'theirs' }]);
-});
+    t.like([await textsIn(early), await textsIn(late)], [{ b: 'theirs' }, { a: 'theirs' }]);
+  },
+);

@@ -1,4 +1,8 @@
-/** Every command that only reads, on every kind of directory, as an ordinary user. */
+/**
+ * Tests the read-only CLI commands, run as a non-root user, on every kind of data directory: in
+ * use, closed, read-only or owned by another user. On a directory that it cannot write, a command
+ * works on a temporary copy.
+ */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, cpSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
@@ -60,14 +64,14 @@ async function pageOf(t: ExecutionContext, place: Place, ...flags: string[]) {
 
 interface Target {
   readonly make: (t: ExecutionContext, place: Place) => Promise<unknown>;
-  /** Whether no byte of it may change. */
+  /** Whether the directory must remain unchanged. */
   readonly stays?: boolean;
   readonly reader?: User;
 }
 
 const targets: Record<string, Target> = {
-  'that runs': { make: (t, place) => run(t, place) },
-  'that runs, and in which no socket can be made': {
+  'that is in use': { make: (t, place) => run(t, place) },
+  'that is in use, and in which no socket can be created': {
     make: async (t, place) => {
       await run(t, place, true);
       chmodSync(join(place.dataDir, '.sockets'), 0o500);
@@ -117,7 +121,7 @@ function stateOf({ dataDir }: Place): unknown {
 
 for (const [what, { make, stays, reader }] of Object.entries(targets)) {
   const register = reader && !hasUsers ? test.serial.skip : asUser;
-  register(`every command that reads works on a directory ${what}`, async (t) => {
+  register(`every read-only command works on a directory ${what}`, async (t) => {
     const own = placeOf(t);
     await make(t, own);
     const place = { ...own, user: reader ?? user };
@@ -140,37 +144,43 @@ for (const [what, { make, stays, reader }] of Object.entries(targets)) {
   });
 }
 
-asUser('a dry run and a dashboard leave a directory to its earlier release', async (t) => {
-  const place = placeOf(t);
-  renameSync(unpack(t, '059256b-limits').dataDir, place.dataDir);
-  if (hasUsers) execFileSync('chown', ['-R', `${ann.uid}:${ann.gid}`, place.dataDir]);
-  const before = stateOf(place);
+asUser(
+  'migrate --dry-run and the dashboard do not upgrade a directory written by an earlier release',
+  async (t) => {
+    const place = placeOf(t);
+    renameSync(unpack(t, '059256b-limits').dataDir, place.dataDir);
+    if (hasUsers) execFileSync('chown', ['-R', `${ann.uid}:${ann.gid}`, place.dataDir]);
+    const before = stateOf(place);
 
-  const words = ['migrate', '--from', 'data', '--to', 'data', '--dry-run', '--replace'];
-  const dry = await balsa(words, place);
-  const page = await pageOf(t, place);
+    const words = ['migrate', '--from', 'data', '--to', 'data', '--dry-run', '--replace'];
+    const dry = await balsa(words, place);
+    const page = await pageOf(t, place);
 
-  t.regex(dry.stdout, /0 keys to set, 0 to delete/, dry.stderr);
-  t.like(await page.call('keys'), { isDone: true });
-  t.like(await page.call('set a 1'), { isDone: false });
-  t.deepEqual(stateOf(place), before);
-});
+    t.regex(dry.stdout, /0 keys to set, 0 to delete/, dry.stderr);
+    t.like(await page.call('keys'), { isDone: true });
+    t.like(await page.call('set a 1'), { isDone: false });
+    t.deepEqual(stateOf(place), before);
+  },
+);
 
-test.serial('of several clusters, a dashboard opens the one with the default names', async (t) => {
-  const place = { ...placeOf(t), user: {} };
-  for (const nodes of [['n1', 'n2', 'n3'], ['other']]) {
-    // Only an earlier release creates a cluster next to another one.
-    const dataDir = directoryOf(t);
-    const store = await openStore({ dataDir, nodes });
-    await store.set('first', nodes[0]);
-    await store.close();
-    cpSync(dataDir, place.dataDir, { recursive: true });
-  }
+test.serial(
+  'if a directory holds several clusters, the dashboard opens the one with the default node names',
+  async (t) => {
+    const place = { ...placeOf(t), user: {} };
+    for (const nodes of [['n1', 'n2', 'n3'], ['other']]) {
+      // Only an earlier release creates a cluster next to another one.
+      const dataDir = directoryOf(t);
+      const store = await openStore({ dataDir, nodes });
+      await store.set('first', nodes[0]);
+      await store.close();
+      cpSync(dataDir, place.dataDir, { recursive: true });
+    }
 
-  const page = await pageOf(t, place);
+    const page = await pageOf(t, place);
 
-  t.regex((await page.call('get first')).text, /n1/);
-});
+    t.regex((await page.call('get first')).text, /n1/);
+  },
+);
 
 /** Each resolves when its command has the store open. */
 const lasting: Record<string, (t: ExecutionContext, place: Place) => Promise<Running>> = {
@@ -189,111 +199,132 @@ const lasting: Record<string, (t: ExecutionContext, place: Place) => Promise<Run
 
 for (const [name, open] of Object.entries(lasting)) {
   for (const shared of [false, true]) {
-    asUser(`a program starts beside a suspended ${name}, with shared: ${shared}`, async (t) => {
-      const place = placeOf(t);
-      await (await run(t, place)).close();
-      (await open(t, place)).process.kill('SIGSTOP');
+    asUser(
+      `an application can start while balsa ${name} is suspended on its directory (shared: ${shared})`,
+      async (t) => {
+        const place = placeOf(t);
+        await (await run(t, place)).close();
+        (await open(t, place)).process.kill('SIGSTOP');
 
-      t.is((await run(t, place, shared)).starts, 2);
-    });
+        t.is((await run(t, place, shared)).starts, 2);
+      },
+    );
   }
 }
 
 for (const control of [false, true]) {
-  asUser(`a dashboard yields in spite of its faults, with --control: ${control}`, async (t) => {
-    const place = placeOf(t);
-    const page = await pageOf(t, place, '--seed', '7', ...(control ? ['--control'] : []));
-    t.like(await page.call('set starts 10'), { isDone: true });
-    t.like(await page.order({ order: 'pause', node: 'n2' }), { isDone: true });
-    t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
-    const told = lineWith(page.running, 'Switching to');
+  asUser(
+    `a dashboard with injected faults hands the directory over to an application (--control: ${control})`,
+    async (t) => {
+      const place = placeOf(t);
+      const page = await pageOf(t, place, '--seed', '7', ...(control ? ['--control'] : []));
+      t.like(await page.call('set starts 10'), { isDone: true });
+      t.like(await page.order({ order: 'pause', node: 'n2' }), { isDone: true });
+      t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
+      const told = lineWith(page.running, 'Switching to');
 
-    await programOf(t, user, { dataDir: place.dataDir });
+      await programOf(t, user, { dataDir: place.dataDir });
 
-    t.regex(await told, control ? /can change data/ : /read-only/);
-    await until(async () => (await page.call('get starts')).text === '11');
-    t.like(await page.call('set a 1'), { isDone: control });
-  });
+      t.regex(await told, control ? /can change data/ : /read-only/);
+      await until(async () => (await page.call('get starts')).text === '11');
+      t.like(await page.call('set a 1'), { isDone: control });
+    },
+  );
 }
 
-asUser('a watch and a dashboard go from a copy to the program, and lose no change', async (t) => {
-  const place = placeOf(t);
-  await (await run(t, place)).close();
-  chmod('a-w', place);
-  const watch = begin(t, place, ['watch', '--since', '0', '--limit', '3', ...inData, ...patient]);
-  await lineWith(watch, '"value":1');
-  const page = await pageOf(t, place);
-  chmod('u+w', place);
+asUser(
+  'a watch and a dashboard switch from a read-only copy to a started application, and miss no change',
+  async (t) => {
+    const place = placeOf(t);
+    await (await run(t, place)).close();
+    chmod('a-w', place);
+    const watch = begin(t, place, ['watch', '--since', '0', '--limit', '3', ...inData, ...patient]);
+    await lineWith(watch, '"value":1');
+    const page = await pageOf(t, place);
+    chmod('u+w', place);
 
-  await (await run(t, place)).close();
-  await run(t, place);
+    await (await run(t, place)).close();
+    await run(t, place);
 
-  t.deepEqual(valuesOf(await watch.ended), [1, 2, 3]);
-  await until(async () => (await page.call('get starts')).text === '3');
-});
+    t.deepEqual(valuesOf(await watch.ended), [1, 2, 3]);
+    await until(async () => (await page.call('get starts')).text === '3');
+  },
+);
 
-asUser('a watch that could make no socket sees what is written after its program', async (t) => {
-  const place = placeOf(t);
-  const program = await run(t, place, true);
-  const sockets = join(place.dataDir, '.sockets');
-  chmodSync(sockets, 0o500);
-  chmodSync(place.dataDir, 0o500);
-  const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
-  await lineWith(watch, 'Watching for changes', 'stderr');
-  watch.process.kill('SIGSTOP');
-  chmod('u+w', place);
+asUser(
+  'a watch that could not create a socket still sees writes made after the first application exited',
+  async (t) => {
+    const place = placeOf(t);
+    const program = await run(t, place, true);
+    const sockets = join(place.dataDir, '.sockets');
+    chmodSync(sockets, 0o500);
+    chmodSync(place.dataDir, 0o500);
+    const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
+    await lineWith(watch, 'Watching for changes', 'stderr');
+    watch.process.kill('SIGSTOP');
+    chmod('u+w', place);
 
-  await program.close();
-  await (await run(t, place)).close();
-  chmod('a-w', place);
-  watch.process.kill('SIGCONT');
+    await program.close();
+    await (await run(t, place)).close();
+    chmod('a-w', place);
+    watch.process.kill('SIGCONT');
 
-  t.deepEqual(valuesOf(await watch.ended), [2]);
-});
+    t.deepEqual(valuesOf(await watch.ended), [2]);
+  },
+);
 
 function valuesOf({ stdout }: Ended): unknown[] {
   return (stdout.match(/.+/g) ?? []).map((line) => JSON.parse(line).value);
 }
 
-asUser('a watch on a copy, in which a key has expired, sees the first write', async (t) => {
-  const place = placeOf(t);
-  await (await run(t, place)).close();
-  await balsa(['set', 'brief', '0', '--ttl-ms', '500', ...inData, ...patient], place);
-  chmod('a-w', place);
-  const get = ['get', 'brief', ...inData, ...patient];
-  await until(async () => (await balsa(get, place)).exitCode === 4);
+asUser(
+  'a watch on a read-only copy in which a key has expired still sees the next real write',
+  async (t) => {
+    const place = placeOf(t);
+    await (await run(t, place)).close();
+    await balsa(['set', 'brief', '0', '--ttl-ms', '500', ...inData, ...patient], place);
+    chmod('a-w', place);
+    const get = ['get', 'brief', ...inData, ...patient];
+    await until(async () => (await balsa(get, place)).exitCode === 4);
 
-  const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
-  await lineWith(watch, 'Waiting for an application', 'stderr');
-  chmod('u+w', place);
-  await balsa(['set', 'first', '2', ...inData, ...patient], place);
+    const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
+    await lineWith(watch, 'Waiting for an application', 'stderr');
+    chmod('u+w', place);
+    await balsa(['set', 'first', '2', ...inData, ...patient], place);
 
-  t.deepEqual(valuesOf(await watch.ended), [2]);
-});
+    t.deepEqual(valuesOf(await watch.ended), [2]);
+  },
+);
 
-test.serial('no command makes a directory of what openStore takes for an address', async (t) => {
-  const place = { ...placeOf(t), user: {} };
-  await (await programOf(t, {}, { dataDir: place.dataDir, size: 1 })).close();
-  await balsa(['snapshot', 'export', 'at-10:30.backup', ...inData], place);
-  const server = createServer(() => t.fail('a command has connected'));
-  t.teardown(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const before = readdirSync(place.cwd);
+test.serial(
+  'a path that looks like a network address is rejected, unless it is prefixed with ./',
+  async (t) => {
+    const place = { ...placeOf(t), user: {} };
+    await (await programOf(t, {}, { dataDir: place.dataDir, size: 1 })).close();
+    await balsa(['snapshot', 'export', 'at-10:30.backup', ...inData], place);
+    const server = createServer(() => t.fail('a command has connected'));
+    t.teardown(() => void server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const before = readdirSync(place.cwd);
 
-  for (const address of [`${host}/`, `etcd//${host}`, `ann@${host}`]) {
-    for (const words of [
-      ['migrate', '--from', 'data', '--to', address],
-      ['snapshot', 'import', 'at-10:30.backup', '--data-dir', address],
-      ['dashboard', '--port', '0', '--data-dir', address],
-    ]) {
-      const { exitCode, stderr } = await balsa(words, place);
-      t.is(exitCode, 2, `${words}`);
-      t.regex(stderr, /RAFT_INVALID_OPTION: .*\.\//);
+    for (const address of [`${host}/`, `etcd//${host}`, `ann@${host}`]) {
+      for (const words of [
+        ['migrate', '--from', 'data', '--to', address],
+        ['snapshot', 'import', 'at-10:30.backup', '--data-dir', address],
+        ['dashboard', '--port', '0', '--data-dir', address],
+      ]) {
+        const { exitCode, stderr } = await balsa(words, place);
+        t.is(exitCode, 2, `${words}`);
+        t.regex(stderr, /RAFT_INVALID_OPTION: .*\.\//);
+      }
     }
-  }
 
-  t.deepEqual(readdirSync(place.cwd), before);
-  const advised = await balsa(['migrate', '--from', 'at-10:30.backup', '--to', `./${host}`], place);
-  t.regex(advised.stdout, /1 key set/, advised.stderr);
-});
+    t.deepEqual(readdirSync(place.cwd), before);
+    const advised = await balsa(
+      ['migrate', '--from', 'at-10:30.backup', '--to', `./${host}`],
+      place,
+    );
+    t.regex(advised.stdout, /1 key set/, advised.stderr);
+  },
+);

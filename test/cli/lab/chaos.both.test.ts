@@ -1,3 +1,8 @@
+/**
+ * Tests `balsa chaos`, which injects faults into a real cluster, records the history of its
+ * clients' operations, and checks it for linearizability. As in Jepsen, a nemesis is a source of
+ * faults.
+ */
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,8 +27,7 @@ async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   }
 }
 
-// Threads: what is tested is that the live cluster, hurt for real, gives a history that is checked.
-soak('a live run: a history that is linearizable, its faults, and a page', async (t) => {
+soak('a run writes a linearizable history, a record of its faults, and an HTML page', async (t) => {
   await inFolder(async (folder) => {
     const history = join(folder, 'history.jsonl');
     const page = join(folder, 'page.html');
@@ -51,7 +55,7 @@ soak('a live run: a history that is linearizable, its faults, and a page', async
   });
 });
 
-soak('disks that fail: nodes stop and start again, and nothing is lost', async (t) => {
+soak('the history stays linearizable under disk failures (--nemesis disk)', async (t) => {
   const flags = ['--seconds', '1', '--clients', '4', '--nemesis', 'disk', '--seed', '6'];
 
   const { exitCode, stdout } = await balsaHere(['chaos', ...flags]);
@@ -60,7 +64,7 @@ soak('disks that fail: nodes stop and start again, and nothing is lost', async (
   t.is(exitCode, 0);
 });
 
-soak('members that change under load: the history is linearizable', async (t) => {
+soak('the history stays linearizable under membership changes (--nemesis member)', async (t) => {
   const flags = ['--seconds', '3', '--clients', '2', '--nemesis', 'member', '--seed', '1'];
 
   const { exitCode, stdout } = await balsaHere(['chaos', ...flags]);
@@ -69,27 +73,30 @@ soak('members that change under load: the history is linearizable', async (t) =>
   t.is(exitCode, 0);
 });
 
-soak('each change of a nemesis is done through the methods of the cluster', async (t) => {
-  await using cluster = await createCluster({ size: 1, startTimeoutMs: 60_000 });
-  const changes = new MembershipChanges(cluster);
-  const after = async (fault: Omit<ChangeFault, 'kind'>, ids: string[], calls = 1) => {
-    t.timeout(hangMs);
-    const { done } = changes;
-    const giveUp = changes.begin({ kind: 'change', ...fault }, ids);
-    await until(() => changes.done === done + calls);
-    await giveUp();
-    const { voters, learners } = cluster.status().configuration;
-    return `${voters.toSorted()} / ${learners}`;
-  };
+soak(
+  'the membership nemesis adds, promotes, replaces and removes nodes, and resizes the cluster',
+  async (t) => {
+    await using cluster = await createCluster({ size: 1, startTimeoutMs: 60_000 });
+    const changes = new MembershipChanges(cluster);
+    const after = async (fault: Omit<ChangeFault, 'kind'>, ids: string[], calls = 1) => {
+      t.timeout(hangMs);
+      const { done } = changes;
+      const giveUp = changes.begin({ kind: 'change', ...fault }, ids);
+      await until(() => changes.done === done + calls);
+      await giveUp();
+      const { voters, learners } = cluster.status().configuration;
+      return `${voters.toSorted()} / ${learners}`;
+    };
 
-  t.is(await after({ addLearners: 1 }, []), 'n1 / n2');
-  t.is(await after({ add: 1, promotes: true }, [], 2), 'n1,n2,n3 / ');
-  t.is(await after({ add: 1, nodes: 'n1' }, ['n1']), 'n2,n3,n4 / ');
-  t.is(await after({ nodes: 'n3' }, ['n3']), 'n2,n4 / ');
-  t.is(await after({ size: 3 }, []), 'n2,n4,n5 / ');
-});
+    t.is(await after({ addLearners: 1 }, []), 'n1 / n2');
+    t.is(await after({ add: 1, promotes: true }, [], 2), 'n1,n2,n3 / ');
+    t.is(await after({ add: 1, nodes: 'n1' }, ['n1']), 'n2,n3,n4 / ');
+    t.is(await after({ nodes: 'n3' }, ['n3']), 'n2,n4 / ');
+    t.is(await after({ size: 3 }, []), 'n2,n4,n5 / ');
+  },
+);
 
-test('a run with disks that fail cannot be recorded', async (t) => {
+test('--record is rejected together with --nemesis disk', async (t) => {
   const { exitCode, stderr } = await balsaHere([
     'chaos',
     '--nemesis',
@@ -144,7 +151,7 @@ test('invalid options are rejected before anything is started', async (t) => {
 });
 
 soak(
-  'a disk that is full while the history is written: the verdict, and exit code 2',
+  'if the disk is full when the history is written, the verdict is still printed and the exit code is 2',
   async (t) => {
     await inFolder(async (folder) => {
       const history = join(folder, 'history.jsonl');
@@ -161,7 +168,7 @@ soak(
   },
 );
 
-soak('a run in which no fault of --nemesis has happened does not pass', async (t) => {
+soak('a run in which --nemesis injected no fault exits with code 3', async (t) => {
   const flags = ['--nodes', '1', '--seconds', '0.6', '--nemesis', 'transfer', '--clients', '1'];
 
   const { exitCode, stderr } = await balsa(['chaos', ...flags]);
@@ -170,7 +177,7 @@ soak('a run in which no fault of --nemesis has happened does not pass', async (t
   t.regex(stderr, /No fault was injected/);
 });
 
-soak('a recording that lacks the input log of a node does not pass', async (t) => {
+soak("sim playback rejects a recording in which a node's input log is missing", async (t) => {
   const folder = directoryOf(t);
   await balsa(['chaos', '--seconds', '0.1', '--nemesis', 'none', '--record', folder]);
   await rm(join(folder, 'n2.1.tape'));

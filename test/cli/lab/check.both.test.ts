@@ -1,3 +1,7 @@
+/**
+ * Tests `balsa check`, which checks recorded histories of operations for linearizability. It exits
+ * with 0 if they are linearizable, 1 for a violation, 2 for bad input, and 3 if it cannot decide.
+ */
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -37,7 +41,7 @@ const firstWords = (stdout: string): string[] =>
     .split('\n')
     .map((line) => line.split(' ')[0] ?? '');
 
-test('a linearizable history: exit code 0', async (t) => {
+test('linearizable histories give exit code 0', async (t) => {
   await withFiles([good, good], async (files) => {
     const ended = await balsaHere(['check', ...files]);
 
@@ -73,13 +77,13 @@ test('bad input gives exit code 2 and one error with the line, and other files a
   t.is((await balsaHere(['check'])).exitCode, 2);
 });
 
-test('a violation counts more than what cannot be read', async (t) => {
+test('a violation in one file gives exit code 1 even if another file is unreadable', async (t) => {
   await withFiles([stale, 'nonsense'], async (files) => {
     t.is((await balsaHere(['check', ...files])).exitCode, 1);
   });
 });
 
-test('a page that cannot be written is reported and does not hide a violation', async (t) => {
+test('an unwritable --html file is reported, and does not hide a violation', async (t) => {
   await withFiles([stale, good], async ([bad = '', fine = '']) => {
     for (const [file, exitCode] of [
       [bad, 1],
@@ -94,7 +98,7 @@ test('a page that cannot be written is reported and does not hide a violation', 
   });
 });
 
-test('--html replaces a page, and no other file, as a history that was meant to be read', async (t) => {
+test('--html overwrites an earlier HTML page, but never another kind of file such as a history', async (t) => {
   await withFiles([good, good, ''], async ([first = '', second = '', page = '']) => {
     for (const input of [first, second]) {
       const ended = await balsaHere(['check', '--html', first, input]);
@@ -112,30 +116,33 @@ test('--html replaces a page, and no other file, as a history that was meant to 
   });
 });
 
-soak('out of time: exit code 3, from threads that search in parallel', async (t) => {
-  const prng = new Prng(1);
-  const events = ['a', 'b'].flatMap((key, at) => {
-    const recorder = new Recorder(key).set([0, 1], 2);
-    // A walk through twelve values, thirty steps at a time; its end is not where the get finds it.
-    let value = 2;
-    for (let turn = 0; turn < 200; turn++) {
-      const next = (value + prng.int(1, 11)) % 12;
-      recorder.cas([2 + turn, 32 + turn], value, next);
-      value = next;
-    }
-    recorder.get([1_001, 1_002], (value + 1) % 12);
-    return recorder.events.map((event) => ({ ...event, process: event.process + 1_000 * at }));
-  });
+soak(
+  "a check that exceeds --timeout on several keys reports 'unknown' with exit code 3",
+  async (t) => {
+    const prng = new Prng(1);
+    const events = ['a', 'b'].flatMap((key, at) => {
+      const recorder = new Recorder(key).set([0, 1], 2);
+      // A random walk over 12 values with 30 concurrent steps. The final read sees a wrong value.
+      let value = 2;
+      for (let turn = 0; turn < 200; turn++) {
+        const next = (value + prng.int(1, 11)) % 12;
+        recorder.cas([2 + turn, 32 + turn], value, next);
+        value = next;
+      }
+      recorder.get([1_001, 1_002], (value + 1) % 12);
+      return recorder.events.map((event) => ({ ...event, process: event.process + 1_000 * at }));
+    });
 
-  const ended = await balsa(['check', '--timeout', '0.5', '-'], { input: text(events) });
+    const ended = await balsa(['check', '--timeout', '0.5', '-'], { input: text(events) });
 
-  t.is(ended.stderr, '');
-  t.is(ended.exitCode, 3);
-  t.regex(
-    ended.stdout,
-    /^unknown -: key "a" \(and 1 other key\): the checker ran out of time after ordering \d+ of 202/,
-  );
-});
+    t.is(ended.stderr, '');
+    t.is(ended.exitCode, 3);
+    t.regex(
+      ended.stdout,
+      /^unknown -: key "a" \(and 1 other key\): the checker ran out of time after ordering \d+ of 202/,
+    );
+  },
+);
 
 test('a bad line in the faults file is reported, hides no other fault, and changes no verdict', async (t) => {
   await withFiles([good, ''], async ([file = '', page = '']) => {
@@ -158,7 +165,7 @@ test('a bad line in the faults file is reported, hides no other fault, and chang
   });
 });
 
-test('a history in which nothing has succeeded does not pass: exit code 3', async (t) => {
+test("a history without a successful operation reports 'unknown' with exit code 3", async (t) => {
   const timedOut = text(new Recorder().set([0, 1], 1).ending('info', 'timeout').events);
   const nemesis = '{:process :nemesis, :type :info, :f :start}';
 
@@ -172,7 +179,7 @@ test('a history in which nothing has succeeded does not pass: exit code 3', asyn
   });
 });
 
-test('--initial gives every key its first value', async (t) => {
+test('--initial sets the initial value of every key', async (t) => {
   const reads = '0 :invoke :read [1 nil]\n0 :ok :read [1 0]\n0 :invoke :read [2 nil]\n';
 
   await withFiles([`${reads}0 :ok :read [2 0]`], async (files) => {
@@ -200,31 +207,37 @@ test('a Jepsen history gets a hint about Knossos only if its nil reads make it i
 });
 
 for (const [failure, code] of Object.entries({ throw: 3, uncaught: 3, output: 2 })) {
-  soak(`a failure of the command (${failure}) gives exit code ${code}, not 1`, async (t) => {
-    const env = { FAILURE: failure };
-    const ended = await balsa(['check', '-'], { input: good, preload: 'failing-check', env });
+  soak(
+    `an internal failure of the command (${failure}) gives exit code ${code}, not 1`,
+    async (t) => {
+      const env = { FAILURE: failure };
+      const ended = await balsa(['check', '-'], { input: good, preload: 'failing-check', env });
 
-    t.regex(ended.stderr, /a planted failure/);
-    t.is(ended.exitCode, code);
-  });
+      t.regex(ended.stderr, /a planted failure/);
+      t.is(ended.exitCode, code);
+    },
+  );
 }
 
-soak('a history that does not fit in the heap is named, and hides no illegal one', async (t) => {
-  const huge = good.replace('{', `{"meta":[${'{},'.repeat(5_000_000)}{}],`);
-  const env = { NODE_OPTIONS: '--max-old-space-size=64' };
+soak(
+  'a history that exhausts the heap is reported by name, and does not hide a violation in another file',
+  async (t) => {
+    const huge = good.replace('{', `{"meta":[${'{},'.repeat(5_000_000)}{}],`);
+    const env = { NODE_OPTIONS: '--max-old-space-size=64' };
 
-  await withFiles([good, stale, huge], async ([first, second, last]) => {
-    for (const [file, code] of [
-      [first, 3],
-      [second, 1],
-    ] as const) {
-      const ended = await balsa(['check', file, last], { env });
+    await withFiles([good, stale, huge], async ([first, second, last]) => {
+      for (const [file, code] of [
+        [first, 3],
+        [second, 1],
+      ] as const) {
+        const ended = await balsa(['check', file, last], { env });
 
-      t.regex(ended.stderr, /\nbalsa: .* ran out of memory.* NODE_OPTIONS=.*2\.jsonl\)\n$/);
-      t.is(ended.exitCode, code);
-    }
-  });
-});
+        t.regex(ended.stderr, /\nbalsa: .* ran out of memory.* NODE_OPTIONS=.*2\.jsonl\)\n$/);
+        t.is(ended.exitCode, code);
+      }
+    });
+  },
+);
 
 if (process.platform !== 'win32') {
   soak("a history is read from a shell's process substitution", async (t) => {
@@ -239,7 +252,7 @@ if (process.platform !== 'win32') {
     ['SIGINT', 130],
     ['SIGKILL', null],
   ] as const) {
-    soak(`${signal} ends every process of a check that waits for input`, async (t) => {
+    soak(`${signal} stops every process of a check that is waiting for input`, async (t) => {
       await withFiles([good], async (files) => {
         const running = start(['check', ...files, '-']);
         await lineWith(running, 'linearizable');

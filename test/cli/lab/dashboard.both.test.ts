@@ -1,3 +1,4 @@
+/** Tests how `balsa dashboard` starts its web server, opens a browser, and rejects bad options. */
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
@@ -13,7 +14,7 @@ for (const words of [
   ['start', '--open'],
 ]) {
   test.serial(`balsa ${words.join(' ')} serves the page until Ctrl-C`, async (t) => {
-    // No program is found here, so no browser either.
+    // The empty PATH ensures that no browser is started.
     const running = start(words, { env: { PATH: '' } });
 
     const [, url = ''] = /(http:\S+)/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
@@ -33,7 +34,7 @@ for (const words of [
 for (const hasSnaps of process.platform === 'win32' ? [] : [false, true]) {
   const place = hasSnaps ? 'home' : 'temporary';
   test.serial(
-    `--open hides the URL in a private file in the ${place} directory @slow`,
+    `--open passes the URL to the browser through a private file in the ${place} directory @slow`,
     async (t) => {
       const root = await mkdtemp(join(tmpdir(), 'balsa-open-'));
       t.teardown(() => rm(root, { recursive: true }));
@@ -66,14 +67,14 @@ for (const hasSnaps of process.platform === 'win32' ? [] : [false, true]) {
   );
 }
 
-test.serial('balsa dashboard refuses --data-dir :memory: @slow', async (t) => {
+test.serial('balsa dashboard rejects --data-dir :memory: @slow', async (t) => {
   const { exitCode, stderr } = await balsa(['dashboard', '--data-dir', ':memory:']);
 
   t.is(exitCode, 2);
   t.regex(stderr, /':memory:' cannot be used here/);
 });
 
-soak('balsa dashboard exits with code 2 if its port cannot be used', async (t) => {
+soak('balsa dashboard exits with code 2 if --port is out of range', async (t) => {
   const { exitCode, stderr } = await balsa(['dashboard', '--port', '70000']);
 
   t.is(exitCode, 2);
@@ -83,7 +84,7 @@ soak('balsa dashboard exits with code 2 if its port cannot be used', async (t) =
   );
 });
 
-soak('a port that is in use leaves no data directory behind', async (t) => {
+soak('if the port is in use, the command fails and leaves no data directory behind', async (t) => {
   const parent = await mkdtemp(join(tmpdir(), 'balsa-port-'));
   t.teardown(() => rm(parent, { recursive: true }));
   const server = createServer().listen(0, '127.0.0.1');

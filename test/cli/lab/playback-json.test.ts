@@ -5,17 +5,20 @@ import { createCluster } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 import { balsaHere } from '../in-process.js';
 
-test.serial('sim playback --json counts the input logs, and has no departure @slow', async (t) => {
-  const recordTo = join(directoryOf(t), 'inputs');
-  const cluster = await createCluster({ recordTo });
-  await cluster.set('a', 1).finally(() => cluster.close());
+test.serial(
+  'sim playback --json counts the input logs, and reports no divergence from the recording @slow',
+  async (t) => {
+    const recordTo = join(directoryOf(t), 'inputs');
+    const cluster = await createCluster({ recordTo });
+    await cluster.set('a', 1).finally(() => cluster.close());
 
-  const { exitCode, stdout } = await balsaHere(['sim', 'playback', recordTo, '--json']);
+    const { exitCode, stdout } = await balsaHere(['sim', 'playback', recordTo, '--json']);
 
-  t.is(exitCode, 0);
-  const report = JSON.parse(stdout);
-  t.like(report, { tapes: 3, tapesCutOff: 0, departure: null });
-  for (const name of ['turns', 'frames', 'elections', 'commitIndex'])
-    t.true(report[name] > 0, name);
-  t.is(typeof report.digests, 'number');
-});
+    t.is(exitCode, 0);
+    const report = JSON.parse(stdout);
+    t.like(report, { tapes: 3, tapesCutOff: 0, departure: null });
+    for (const name of ['turns', 'frames', 'elections', 'commitIndex'])
+      t.true(report[name] > 0, name);
+    t.is(typeof report.digests, 'number');
+  },
+);

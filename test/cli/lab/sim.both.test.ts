@@ -1,3 +1,7 @@
+/**
+ * Tests `balsa sim`, which runs deterministic simulations of a cluster, one per random seed, and
+ * its subcommands `replay` and `shrink`.
+ */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -5,7 +9,7 @@ import { soak, test } from '../../support/soak.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
-test('balsa sim runs the seeds that it is given, on threads, and says how fast', async (t) => {
+test('balsa sim runs the given seeds in parallel, and reports its speed and verdict', async (t) => {
   const { exitCode, stdout } = await balsa(['sim', '--seeds', '3..4', '--parallel', '2']);
 
   t.is(exitCode, 0);
@@ -14,22 +18,28 @@ test('balsa sim runs the seeds that it is given, on threads, and says how fast',
   t.regex(stdout, /\nEvery invariant held, and every history is linearizable\.\n$/);
 });
 
-soak('fresh seeds are named, so that a run can be repeated', async (t) => {
-  const { exitCode, stderr } = await balsa(['sim', '--minutes', '0.01']);
+soak(
+  'without --seeds, the random base seed is printed so that the run can be repeated',
+  async (t) => {
+    const { exitCode, stderr } = await balsa(['sim', '--minutes', '0.01']);
 
-  t.is(exitCode, 0);
-  t.regex(stderr, /^base seed \d+\n/);
-});
+    t.is(exitCode, 0);
+    t.regex(stderr, /^base seed \d+\n/);
+  },
+);
 
-soak('balsa sim --changes runs seeds with changes, and replay runs the same', async (t) => {
-  const swarm = await balsa(['sim', '--changes', '--seeds', '2', '--parallel', '1', '--json']);
-  const replay = await balsaHere(['sim', 'replay', '2', '--changes', '--json']);
+soak(
+  'balsa sim --changes makes membership changes, and replay of that seed makes the same ones',
+  async (t) => {
+    const swarm = await balsa(['sim', '--changes', '--seeds', '2', '--parallel', '1', '--json']);
+    const replay = await balsaHere(['sim', 'replay', '2', '--changes', '--json']);
 
-  const { reached } = JSON.parse(swarm.stdout);
-  t.deepEqual([swarm.exitCode, replay.exitCode], [0, 0]);
-  t.true(reached['change committed'] > 0);
-  t.deepEqual(JSON.parse(replay.stdout).counts.reached, reached);
-});
+    const { reached } = JSON.parse(swarm.stdout);
+    t.deepEqual([swarm.exitCode, replay.exitCode], [0, 0]);
+    t.true(reached['change committed'] > 0);
+    t.deepEqual(JSON.parse(replay.stdout).counts.reached, reached);
+  },
+);
 
 soak('balsa sim replay gives the same trace each time', async (t) => {
   const first = await balsaHere(['sim', 'replay', '7', '--trace']);
@@ -44,21 +54,24 @@ soak('balsa sim replay gives the same trace each time', async (t) => {
   );
 });
 
-soak('balsa sim replay shows what the seed has drawn, and the history', async (t) => {
-  const { stdout, stderr } = await balsaHere(['sim', 'replay', '7', '--scenario', '--history']);
+soak(
+  "balsa sim replay prints the seed's generated scenario and its history on request",
+  async (t) => {
+    const { stdout, stderr } = await balsaHere(['sim', 'replay', '7', '--scenario', '--history']);
 
-  const lines = stdout.trimEnd().split('\n');
-  const end = lines.indexOf('}') + 1;
-  t.is(JSON.parse(lines.slice(0, end).join('\n')).seed, 7);
-  const events = lines.slice(end).map((line) => JSON.parse(line));
-  t.true(
-    events.every(({ process, type, op, key, time }) => {
-      const hasWords = [type, op, key].every((word) => typeof word === 'string');
-      return Number.isInteger(process) && hasWords && Number.isInteger(time);
-    }),
-  );
-  t.regex(stderr, /^Seed 7 violated no invariant, and its history is linearizable/);
-});
+    const lines = stdout.trimEnd().split('\n');
+    const end = lines.indexOf('}') + 1;
+    t.is(JSON.parse(lines.slice(0, end).join('\n')).seed, 7);
+    const events = lines.slice(end).map((line) => JSON.parse(line));
+    t.true(
+      events.every(({ process, type, op, key, time }) => {
+        const hasWords = [type, op, key].every((word) => typeof word === 'string');
+        return Number.isInteger(process) && hasWords && Number.isInteger(time);
+      }),
+    );
+    t.regex(stderr, /^Seed 7 violated no invariant, and its history is linearizable/);
+  },
+);
 
 soak('balsa sim replay writes a page that shows the cluster', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'balsa-sim-'));
@@ -74,7 +87,7 @@ soak('balsa sim replay writes a page that shows the cluster', async (t) => {
   t.true(html.includes('<title>Seed 7</title>'));
 });
 
-soak('the history of a seed can be checked as it is printed', async (t) => {
+soak('the output of balsa sim replay --history is valid input for balsa check', async (t) => {
   const replayed = await balsaHere(['sim', 'replay', '7', '--history']);
   const checked = await balsa(['check', '-'], { input: replayed.stdout });
 
@@ -83,7 +96,7 @@ soak('the history of a seed can be checked as it is printed', async (t) => {
   t.regex(checked.stdout, /^linearizable -: \d+ operations/);
 });
 
-test('balsa sim shrink tries where it is to write before it runs anything', async (t) => {
+test('balsa sim shrink rejects an unwritable --out path before it runs anything', async (t) => {
   const { exitCode, stderr } = await balsaHere(['sim', 'shrink', '7', '--out', '/dev/null/out']);
 
   t.is(exitCode, 2);
@@ -96,7 +109,7 @@ for (const [option, value] of [
   ['--parallel', '0'],
   ['--minutes', '-1'],
 ] as const) {
-  test(`balsa sim ${option} ${value} is bad input`, async (t) => {
+  test(`balsa sim ${option} ${value} is rejected with exit code 2`, async (t) => {
     const { exitCode, stderr } = await balsaHere(['sim', `${option}=${value}`]);
 
     t.is(exitCode, 2);
@@ -104,7 +117,7 @@ for (const [option, value] of [
   });
 }
 
-soak('balsa sim shrink has nothing to do with a seed that breaks nothing', async (t) => {
+soak('balsa sim shrink reports that there is nothing to shrink for a passing seed', async (t) => {
   const { exitCode, stdout } = await balsaHere(['sim', 'shrink', '7']);
 
   t.is(exitCode, 0);

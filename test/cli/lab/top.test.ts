@@ -1,3 +1,7 @@
+/**
+ * Tests `balsa top`, the terminal view of a cluster: what it displays, and its hotkeys for
+ * injecting faults and changing the members. It is attached when it shows an application's cluster.
+ */
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
@@ -86,7 +90,7 @@ function keyboardOf(view: TopView, { isAttached = false, finished = Promise.reso
   return { type, confirmation: hotkeys.confirmation };
 }
 
-test('on the cluster of a program, a fault needs a y, and a heal needs none', async (t) => {
+test('when attached, a fault must be confirmed with y, while healing needs no confirmation', async (t) => {
   const { type, confirmation } = keyboardOf(viewOf(recording), { isAttached: true });
 
   t.deepEqual(await type('h'), [{ order: 'heal' }]);
@@ -96,7 +100,7 @@ test('on the cluster of a program, a fault needs a y, and a heal needs none', as
   t.deepEqual(await type('ssyy', 400), [{ order: 'pause', node: 'n1' }]);
 });
 
-test('a y confirms nothing if the leader or the consequence has changed since', async (t) => {
+test("y does not confirm a fault if the leader or the fault's consequence changed after the prompt", async (t) => {
   const view = viewOf([node('n1', { role: 'leader' }), node('n2', {}), node('n3', {})]);
   const { type, confirmation } = keyboardOf(view, { isAttached: true });
 
@@ -128,7 +132,7 @@ test('while a node is being added, + does nothing, and other keys still work', a
   t.deepEqual(await type('++hh'), [{ order: 'add' }, { order: 'heal' }, { order: 'heal' }]);
 });
 
-test('balsa top shows nodes, links, load and what has happened', (t) => {
+test('balsa top shows the nodes, link traffic, load and recent events', (t) => {
   t.deepEqual(viewOf(recording).lines(size, colours), [
     'n1 is the leader in term 2.',
     'n3 is cut off from n1.',
@@ -147,7 +151,7 @@ test('balsa top shows nodes, links, load and what has happened', (t) => {
   ]);
 });
 
-test('a role that few know is explained while a node has it', (t) => {
+test('the pre-candidate role is explained while a node has it', (t) => {
   const view = viewOf([...recording, { ...node('n3', { role: 'pre-candidate' }), at: 2_000 }]);
 
   t.regex(view.lines(size, colours).join('\n'), /^A pre-candidate has lost the leader .* win\.$/m);
@@ -165,7 +169,7 @@ test('the display fits the terminal, and its last lines always show the key bind
   }
 });
 
-test('a cluster that is watched for hours is shown as it is now', (t) => {
+test('after 20,000 events, the view shows the current state and keeps earlier notable events', (t) => {
   const view = viewOf(recording);
   for (let at = 2_000; at < 22_000; at += 1) view.add([{ ...node('n3', {}), at }]);
   view.add([{ ...cut, at: 22_000, isOver: true }]);
@@ -177,7 +181,7 @@ test('a cluster that is watched for hours is shown as it is now', (t) => {
   t.is(lines.at(-3), '    1.0 s  n1 became leader in term 2');
 });
 
-test('text from the cluster never acts as an escape', (t) => {
+test('terminal escape sequences in text from the cluster are neutralized', (t) => {
   const view = viewOf([{ ...cut, text: '\u001b[2J\u009b' }]);
 
   const text = view.lines(size, colours).join(' ');
@@ -186,7 +190,7 @@ test('text from the cluster never acts as an escape', (t) => {
   t.notRegex(text, /\p{Cc}/u);
 });
 
-test('keys hurt the node that leads, and a number starts a node that is down', (t) => {
+test('k and p crash and isolate the leader, and a digit crashes or restarts that node', (t) => {
   const { scene } = viewOf(recording);
 
   t.deepEqual(orderOf('k', scene), { order: 'crash', node: 'n1' });
@@ -235,7 +239,7 @@ test('a long name with an escape character keeps the table columns aligned', (t)
   t.notRegex(lines.join(' '), /\p{Cc}/u);
 });
 
-test('keys add nodes, and a number means a row of the table as it is now', (t) => {
+test('+ and e add a voter and a learner, and a digit refers to the current row of the table', (t) => {
   const { scene } = viewOf(replacement());
 
   t.deepEqual(orderOf('+', scene), { order: 'add' });
@@ -243,7 +247,7 @@ test('keys add nodes, and a number means a row of the table as it is now', (t) =
   t.deepEqual(orderOf('3', scene), { order: 'crash', node: 'n4' });
 });
 
-test('a node is removed, replaced or promoted only after its name and Enter', (t) => {
+test('a node is removed, replaced or promoted only after its name is typed and Enter is pressed', (t) => {
   const question = new NodePrompt();
   const type = (keys: string): unknown[] => [...keys].flatMap((key) => question.press(key) ?? []);
 
@@ -260,7 +264,7 @@ test('a node is removed, replaced or promoted only after its name and Enter', (t
   ]);
 });
 
-test('the terminal is given back as it was, also at the end of the process', (t) => {
+test('Screen restores the terminal once when disposed, and removes its exit and input listeners', (t) => {
   const written: string[] = [];
   const raw: boolean[] = [];
   const keys: string[] = [];
@@ -293,8 +297,8 @@ test('the terminal is given back as it was, also at the end of the process', (t)
   t.is(input.listenerCount('data') + output.listenerCount('resize'), 0);
 });
 
-// Threads: the cluster is a real one.
-test('off a terminal, balsa top prints a live cluster once, as plain text', async (t) => {
+// This test starts a real cluster with worker threads.
+test('without a terminal, balsa top prints a live cluster once, as plain text', async (t) => {
   const { exitCode, stdout, stderr } = await balsaHere(['top', '--nodes', '3']);
 
   t.is(stderr, '');

@@ -1,4 +1,8 @@
-/** `balsa dashboard` and `balsa top` on a cluster that runs. Threads: real clusters. */
+/**
+ * Tests `balsa dashboard` and `balsa top` when attached to the cluster of a running application.
+ * The dashboard is read-only by default. `--write` allows data changes, and `--control` also allows
+ * faults and membership changes. An order is a command that the page sends to its server.
+ */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import { openStore } from '../../../src/index.js';
@@ -17,7 +21,7 @@ interface Page {
   readonly running: Running;
   readonly store: StoreClient;
   order(order: Order): Promise<OrderResult>;
-  /** Resolves when the recording has come to such a scene. */
+  /** Resolves once the cluster state that the page shows satisfies the predicate. */
   sees(isIt: (scene: Scene, events: readonly RecordedEvent[]) => boolean): Promise<void>;
   /** Ends the event stream, as closing the browser tab does. */
   closeTab(): void;
@@ -83,31 +87,36 @@ const changes: readonly Order[] = [
   ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
 ];
 
-test.serial('an attached page shows the cluster and rejects every change', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t);
-  const { revision } = await cluster.set('k', { n: 1 });
-  cluster.link({ delayMs: 1 });
-  const page = await pageOf(t, [dataDir]);
+test.serial(
+  'by default, an attached dashboard shows the cluster and rejects every fault and data change',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t);
+    const { revision } = await cluster.set('k', { n: 1 });
+    cluster.link({ delayMs: 1 });
+    const page = await pageOf(t, [dataDir]);
 
-  await page.sees((scene) => hasLeader(scene) && scene.faults.size === 1 && scene.logs.size === 3);
-  for (const order of [...faults, ...changes]) {
-    const { isDone, text } = await page.order(order);
-    t.false(isDone);
-    t.regex(text, /read-only.*--control/);
-  }
+    await page.sees(
+      (scene) => hasLeader(scene) && scene.faults.size === 1 && scene.logs.size === 3,
+    );
+    for (const order of [...faults, ...changes]) {
+      const { isDone, text } = await page.order(order);
+      t.false(isDone);
+      t.regex(text, /read-only.*--control/);
+    }
 
-  t.deepEqual(await page.order({ order: 'call', line: 'get k' }), {
-    isDone: true,
-    text: '{ n: 1 }',
-  });
-  t.notRegex((await page.order({ order: 'call', line: 'help' })).text, /set|delete|increment/);
-  t.is(cluster.faults.length, 1);
-  t.is((await cluster.set('k', 2)).revision, revision + 1);
-});
+    t.deepEqual(await page.order({ order: 'call', line: 'get k' }), {
+      isDone: true,
+      text: '{ n: 1 }',
+    });
+    t.notRegex((await page.order({ order: 'call', line: 'help' })).text, /set|delete|increment/);
+    t.is(cluster.faults.length, 1);
+    t.is((await cluster.set('k', 2)).revision, revision + 1);
+  },
+);
 
 for (const start of ['running', 'closed']) {
   soak(
-    `with --write, a page on a ${start} directory changes data but rejects every fault`,
+    `with --write, a dashboard on a ${start} directory changes data but rejects every fault`,
     async (t) => {
       const { cluster, dataDir } = await runningCluster(t);
       await cluster.set('k', 1);
@@ -135,7 +144,7 @@ for (const [flags, access] of [
   [['--control'], 'control'],
 ]) {
   soak(
-    `when a program takes the directory, a page with [${flags}] keeps ${access}, and asks`,
+    `when an application takes over the directory, a dashboard with [${flags}] attaches with ${access} access`,
     async (t) => {
       const { cluster, dataDir } = await runningCluster(t);
       await cluster.close();
@@ -152,7 +161,7 @@ for (const [flags, access] of [
   );
 }
 
-soak('log replay after a host failover is not counted as calls', async (t) => {
+soak('log replay after a host failover is not counted in the calls per second', async (t) => {
   const { dataDir } = placeOf(t);
   const first = await startSharing(t, dataDir);
   await using store = await openStore({ dataDir, shared: true, retry: true });
@@ -182,137 +191,160 @@ soak('log replay after a host failover is not counted as calls', async (t) => {
     return isSeen;
   });
 
-  // A measure takes half a second. Opening and closing a store make a few calls, too.
+  // Each sample covers half a second. Opening and closing a store also make a few calls.
   t.true(most <= 2 * (writes + 20), `${most} calls a second from ${writes} writes`);
 });
 
-soak('a page shows the longest keys, and those of a blocked program', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t, { entryBytesMax: 4_096 });
-  const keys = Array.from({ length: 30 }, (_, at) => `${10 + at}${'\x01'.repeat(1_020)}/.`);
-  for (const key of keys) await cluster.set(key, 1);
-  for (const key of keys) await cluster.lock(key.slice(0, 1_000));
-  const { store } = await pageOf(t, [dataDir]);
-  const blocked = placeOf(t).dataDir;
-  await startProgram(t, blocked, 'block');
-  const other = await pageOf(t, [blocked]);
+soak(
+  'the dashboard lists keys of the maximum length, and the keys of an application whose thread is blocked',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t, { entryBytesMax: 4_096 });
+    const keys = Array.from({ length: 30 }, (_, at) => `${10 + at}${'\x01'.repeat(1_020)}/.`);
+    for (const key of keys) await cluster.set(key, 1);
+    for (const key of keys) await cluster.lock(key.slice(0, 1_000));
+    const { store } = await pageOf(t, [dataDir]);
+    const blocked = placeOf(t).dataDir;
+    await startProgram(t, blocked, 'block');
+    const other = await pageOf(t, [blocked]);
 
-  const { rows, next } = await store.ask('keys', { prefix: '' });
-  t.is(next, keys[rows.length]);
-  t.is((await store.ask('locks', { prefix: '' })).count, 30);
-  t.like((await store.ask('prefixes', { prefix: '' })).rows.at(-1), { kind: 'rest' });
-  t.like((await other.store.ask('keys', { prefix: '' })).rows, [{ key: 'greeting' }]);
-});
-
-soak('with --control the orders work on the running cluster', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t);
-  const page = await pageOf(t, [dataDir, '--control']);
-  const [node = '', other = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
-  const seen = () => cluster.status().nodes.find(({ id }) => id === node);
-  const done = async (order: Order): Promise<string> => {
-    const { isDone, text } = await page.order(order);
-    t.true(isDone, text);
-    return text;
-  };
-
-  t.is(await done({ order: 'crash', node }), `${node} is down.`);
-  await done({ order: 'restart', node });
-  t.like(seen(), { state: 'running', incarnation: 2 });
-  await done({ order: 'disk', node, fault: 'slow' });
-  await done({ order: 'pause', node });
-  t.like(seen(), { state: 'paused', diskFaults: { stallChance: 1 } });
-  t.regex(await done({ order: 'isolate', node }), /is cut off/);
-  await done({ order: 'link', between: [node, other], fault: 'lossy' });
-  await page.sees(({ faults }) => faults.size === 4);
-  await done({ order: 'heal' });
-  t.deepEqual([cluster.faults, seen()?.state, seen()?.diskFaults], [[], 'running', undefined]);
-  await done({ order: 'lead', node });
-  await page.sees((_, events) => events.some((one) => one.kind === 'election' && one.id === node));
-  await done({ order: 'call', line: 'set k [1]' });
-  t.deepEqual(await cluster.get('k'), [1]);
-  await page.sees(({ write }) => write?.text === 'set k' && write.entry !== null);
-  await done({ order: 'load', isOn: true });
-  await done({ order: 'pace', hopMs: 5 });
-  await page.sees((_, events) =>
-    events.some((one) => one.kind === 'message' && /term=/.test(one.text)),
-  );
-  t.regex(await done({ order: 'check' }), /^linearizable/);
-  page.running.process.kill('SIGINT');
-
-  t.like(await page.running.ended, { exitCode: 130, stderr: '' });
-  await until(() => cluster.hopMs === 0);
-  t.is(await cluster.count({ prefix: 'demo-' }), 0);
-});
-
-soak('an attached page changes the members, and follows the changes of the program', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t, { size: 2 });
-  const page = await pageOf(t, [dataDir, '--control']);
-
-  await cluster.addNode('spare', { learner: true });
-  await page.sees(({ members, logs }) => members.learners.includes('spare') && logs.has('spare'));
-  t.like(await page.order({ order: 'promote', node: 'spare' }), { isDone: true });
-  t.regex((await page.order({ order: 'replace', node: 'spare' })).text, /^Replaced spare with n\d/);
-  t.regex((await page.order({ order: 'add', isLearner: true })).text, /^Added n\d as a learner\.$/);
-  t.like(await page.order({ order: 'remove', node: 'n1' }), { text: 'Removed n1.' });
-  t.like(await page.order({ order: 'promote', node: 'n2' }), { isDone: false });
-
-  await page.sees(
-    ({ nodes }) => String([...nodes.keys()].sort()) === String(cluster.nodes.toSorted()),
-  );
-  t.is(cluster.nodes.length, 3);
-});
-
-soak('the cluster takes back the faults of a page that is killed, and no others', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t, { size: 5 });
-  const own = cluster.link({ delayMs: 1 });
-  const page = await pageOf(t, [dataDir, '--control']);
-  const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
-  const orders: readonly Order[] = [
-    { order: 'crash', node: a },
-    { order: 'pause', node: b },
-    { order: 'disk', node: c, fault: 'slow' },
-    { order: 'isolate', node: c },
-    { order: 'pace', hopMs: 50 },
-  ];
-  for (const order of orders) t.like(await page.order(order), { isDone: true });
-
-  await kill(page.running.process);
-
-  const { nodes } = cluster;
-  await until(() => {
-    const sound = cluster
-      .status()
-      .nodes.filter((one) => one.state === 'running' && !one.diskFaults);
-    return sound.length === nodes.length;
-  });
-  t.deepEqual(cluster.faults, [own]);
-  t.is(cluster.hopMs, 0);
-});
-
-soak('closing the tab of an attached page heals its faults, and no others', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t, { size: 5 });
-  const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
-  const own = cluster.link({ delayMs: 1 });
-  await cluster.pause(c);
-  const page = await pageOf(t, [dataDir, '--control']);
-  const orders: readonly Order[] = [
-    { order: 'crash', node: a },
-    { order: 'isolate', node: a },
-    { order: 'disk', node: b, fault: 'slow' },
-    { order: 'pace', hopMs: 5 },
-  ];
-  for (const order of orders) t.like(await page.order(order), { isDone: true });
-
-  page.closeTab();
-
-  const affected = () =>
-    cluster.status().nodes.filter((one) => one.state !== 'running' || one.diskFaults);
-  await until(() => affected().length === 1);
-  t.like(affected(), [{ id: c, state: 'paused' }]);
-  t.deepEqual([cluster.faults, cluster.hopMs], [[own], 0]);
-});
+    const { rows, next } = await store.ask('keys', { prefix: '' });
+    t.is(next, keys[rows.length]);
+    t.is((await store.ask('locks', { prefix: '' })).count, 30);
+    t.like((await store.ask('prefixes', { prefix: '' })).rows.at(-1), { kind: 'rest' });
+    t.like((await other.store.ask('keys', { prefix: '' })).rows, [{ key: 'greeting' }]);
+  },
+);
 
 soak(
-  'a page outlives the program, never takes its directory, and finds the next one',
+  'with --control, the dashboard can inject and heal faults, write keys and generate load',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t);
+    const page = await pageOf(t, [dataDir, '--control']);
+    const [node = '', other = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+    const seen = () => cluster.status().nodes.find(({ id }) => id === node);
+    const done = async (order: Order): Promise<string> => {
+      const { isDone, text } = await page.order(order);
+      t.true(isDone, text);
+      return text;
+    };
+
+    t.is(await done({ order: 'crash', node }), `${node} is down.`);
+    await done({ order: 'restart', node });
+    t.like(seen(), { state: 'running', incarnation: 2 });
+    await done({ order: 'disk', node, fault: 'slow' });
+    await done({ order: 'pause', node });
+    t.like(seen(), { state: 'paused', diskFaults: { stallChance: 1 } });
+    t.regex(await done({ order: 'isolate', node }), /is cut off/);
+    await done({ order: 'link', between: [node, other], fault: 'lossy' });
+    await page.sees(({ faults }) => faults.size === 4);
+    await done({ order: 'heal' });
+    t.deepEqual([cluster.faults, seen()?.state, seen()?.diskFaults], [[], 'running', undefined]);
+    await done({ order: 'lead', node });
+    await page.sees((_, events) =>
+      events.some((one) => one.kind === 'election' && one.id === node),
+    );
+    await done({ order: 'call', line: 'set k [1]' });
+    t.deepEqual(await cluster.get('k'), [1]);
+    await page.sees(({ write }) => write?.text === 'set k' && write.entry !== null);
+    await done({ order: 'load', isOn: true });
+    await done({ order: 'pace', hopMs: 5 });
+    await page.sees((_, events) =>
+      events.some((one) => one.kind === 'message' && /term=/.test(one.text)),
+    );
+    t.regex(await done({ order: 'check' }), /^linearizable/);
+    page.running.process.kill('SIGINT');
+
+    t.like(await page.running.ended, { exitCode: 130, stderr: '' });
+    await until(() => cluster.hopMs === 0);
+    t.is(await cluster.count({ prefix: 'demo-' }), 0);
+  },
+);
+
+soak(
+  'an attached dashboard changes the members, and shows membership changes made by the application',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t, { size: 2 });
+    const page = await pageOf(t, [dataDir, '--control']);
+
+    await cluster.addNode('spare', { learner: true });
+    await page.sees(({ members, logs }) => members.learners.includes('spare') && logs.has('spare'));
+    t.like(await page.order({ order: 'promote', node: 'spare' }), { isDone: true });
+    t.regex(
+      (await page.order({ order: 'replace', node: 'spare' })).text,
+      /^Replaced spare with n\d/,
+    );
+    t.regex(
+      (await page.order({ order: 'add', isLearner: true })).text,
+      /^Added n\d as a learner\.$/,
+    );
+    t.like(await page.order({ order: 'remove', node: 'n1' }), { text: 'Removed n1.' });
+    t.like(await page.order({ order: 'promote', node: 'n2' }), { isDone: false });
+
+    await page.sees(
+      ({ nodes }) => String([...nodes.keys()].sort()) === String(cluster.nodes.toSorted()),
+    );
+    t.is(cluster.nodes.length, 3);
+  },
+);
+
+soak(
+  "when the dashboard process is killed, the cluster heals its faults and keeps the application's own",
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t, { size: 5 });
+    const own = cluster.link({ delayMs: 1 });
+    const page = await pageOf(t, [dataDir, '--control']);
+    const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+    const orders: readonly Order[] = [
+      { order: 'crash', node: a },
+      { order: 'pause', node: b },
+      { order: 'disk', node: c, fault: 'slow' },
+      { order: 'isolate', node: c },
+      { order: 'pace', hopMs: 50 },
+    ];
+    for (const order of orders) t.like(await page.order(order), { isDone: true });
+
+    await kill(page.running.process);
+
+    const { nodes } = cluster;
+    await until(() => {
+      const sound = cluster
+        .status()
+        .nodes.filter((one) => one.state === 'running' && !one.diskFaults);
+      return sound.length === nodes.length;
+    });
+    t.deepEqual(cluster.faults, [own]);
+    t.is(cluster.hopMs, 0);
+  },
+);
+
+soak(
+  "closing the browser tab heals the dashboard's faults and keeps the application's own",
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t, { size: 5 });
+    const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+    const own = cluster.link({ delayMs: 1 });
+    await cluster.pause(c);
+    const page = await pageOf(t, [dataDir, '--control']);
+    const orders: readonly Order[] = [
+      { order: 'crash', node: a },
+      { order: 'isolate', node: a },
+      { order: 'disk', node: b, fault: 'slow' },
+      { order: 'pace', hopMs: 5 },
+    ];
+    for (const order of orders) t.like(await page.order(order), { isDone: true });
+
+    page.closeTab();
+
+    const affected = () =>
+      cluster.status().nodes.filter((one) => one.state !== 'running' || one.diskFaults);
+    await until(() => affected().length === 1);
+    t.like(affected(), [{ id: c, state: 'paused' }]);
+    t.deepEqual([cluster.faults, cluster.hopMs], [[own], 0]);
+  },
+);
+
+soak(
+  "the dashboard survives the application's death, leaves the directory free, and attaches to the next one",
   async (t) => {
     const { dataDir } = placeOf(t);
     const first = await startProgram(t, dataDir);
@@ -332,17 +364,20 @@ soak(
   },
 );
 
-soak('on a closed directory the page runs the cluster, and takes orders as ever', async (t) => {
-  const { cluster, dataDir } = await runningCluster(t);
-  await cluster.close();
+soak(
+  'on a closed directory, the dashboard runs the cluster itself and accepts faults without --control',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t);
+    await cluster.close();
 
-  const page = await pageOf(t, [dataDir]);
+    const page = await pageOf(t, [dataDir]);
 
-  t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
-  // After a kill, its child would still be closing the directory.
-  page.running.process.kill('SIGINT');
-  await page.running.ended;
-});
+    t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
+    // After a kill, its child would still be closing the directory.
+    page.running.process.kill('SIGINT');
+    await page.running.ended;
+  },
+);
 
 soak('balsa top prints a running and a closed cluster, and writes no key', async (t) => {
   const { cluster, dataDir } = await runningCluster(t, { size: 2 });

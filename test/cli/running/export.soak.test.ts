@@ -1,4 +1,4 @@
-/** `balsa snapshot export` while a program runs the cluster. Threads: real clusters. */
+/** Tests `balsa snapshot export` while an application is running the cluster. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -25,12 +25,15 @@ async function restore(t: ExecutionContext, file: string, options = {}): Promise
   return cluster;
 }
 
-/** 12 MB: more than a node keeps ahead of its reader. */
+/** Writes 12 MB, which is more than a node buffers ahead of the export's reader. */
 async function fill(cluster: Cluster): Promise<void> {
   for (let at = 0; at < 40; at += 1) await cluster.set(`large/${at}`, randomBytes(300_000));
 }
 
-/** An operator whose second part comes only after `meanwhile`, which hears the exporting node. */
+/**
+ * Opens a CLI connection that calls `meanwhile` with the exporting node's id before it reads the
+ * second chunk of an export.
+ */
 async function interrupted(
   t: ExecutionContext,
   dataDir: string,
@@ -47,52 +50,58 @@ async function interrupted(
   return { store: operator.store, call } as Operator;
 }
 
-soak('an export has every acknowledged write, while the program is blocked', async (t) => {
-  const { directory, dataDir } = placeOf(t);
-  const program = await startProgram(t, dataDir, 'block');
+soak(
+  "an export contains every acknowledged write, even while the application's main thread is blocked",
+  async (t) => {
+    const { directory, dataDir } = placeOf(t);
+    const program = await startProgram(t, dataDir, 'block');
 
-  const words = ['snapshot', 'export', 'backup', '--data-dir', 'data', ...patient];
-  const { exitCode, stdout, stderr } = await balsa(words, { cwd: directory });
+    const words = ['snapshot', 'export', 'backup', '--data-dir', 'data', ...patient];
+    const { exitCode, stdout, stderr } = await balsa(words, { cwd: directory });
 
-  t.is(exitCode, 0, stderr);
-  t.is(stdout, 'Exported data to backup. The backup includes every acknowledged write.\n');
-  t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
-  t.is(statSync(join(directory, 'backup')).mode & 0o777, 0o600);
-  const restored = await restore(t, join(directory, 'backup'));
-  t.is(await restored.get('greeting'), `from ${program.pid}`);
-});
-
-soak('exports at the same time, under writes, each have what came before them', async (t) => {
-  const { cluster, directory, dataDir } = await runningCluster(t);
-  await fill(cluster);
-  let [acknowledged, isWriting] = [await cluster.increment('count'), true];
-  const writing = (async () => {
-    while (isWriting) acknowledged = await cluster.increment('count');
-  })();
-
-  const exports = await Promise.all(
-    ['a', 'b', 'c'].map(async (name) => {
-      const before = acknowledged;
-      return { before, name, ...(await exportTo(join(directory, name), dataDir)) };
-    }),
-  );
-  isWriting = false;
-  await writing;
-
-  for (const { before, name, exitCode, stderr } of exports) {
     t.is(exitCode, 0, stderr);
-    await using restored = await restore(t, join(directory, name));
-    t.true(((await restored.get<number>('count')) ?? 0) >= before);
-    const [own, copy] = [
-      await cluster.get<Buffer>('large/39'),
-      await restored.get<Buffer>('large/39'),
-    ];
-    t.is(Buffer.compare(own as Buffer, copy as Buffer), 0);
-  }
-});
+    t.is(stdout, 'Exported data to backup. The backup includes every acknowledged write.\n');
+    t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
+    t.is(statSync(join(directory, 'backup')).mode & 0o777, 0o600);
+    const restored = await restore(t, join(directory, 'backup'));
+    t.is(await restored.get('greeting'), `from ${program.pid}`);
+  },
+);
 
 soak(
-  'an export has the custom machines and the codec, also with the smallest entries',
+  'concurrent exports during writes each contain every write acknowledged before they started',
+  async (t) => {
+    const { cluster, directory, dataDir } = await runningCluster(t);
+    await fill(cluster);
+    let [acknowledged, isWriting] = [await cluster.increment('count'), true];
+    const writing = (async () => {
+      while (isWriting) acknowledged = await cluster.increment('count');
+    })();
+
+    const exports = await Promise.all(
+      ['a', 'b', 'c'].map(async (name) => {
+        const before = acknowledged;
+        return { before, name, ...(await exportTo(join(directory, name), dataDir)) };
+      }),
+    );
+    isWriting = false;
+    await writing;
+
+    for (const { before, name, exitCode, stderr } of exports) {
+      t.is(exitCode, 0, stderr);
+      await using restored = await restore(t, join(directory, name));
+      t.true(((await restored.get<number>('count')) ?? 0) >= before);
+      const [own, copy] = [
+        await cluster.get<Buffer>('large/39'),
+        await restored.get<Buffer>('large/39'),
+      ];
+      t.is(Buffer.compare(own as Buffer, copy as Buffer), 0);
+    }
+  },
+);
+
+soak(
+  'an export preserves the custom state machine and the codec, even with the smallest entryBytesMax',
   async (t) => {
     const stateMachine = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
     const options = { stateMachine, codec: 'json', entryBytesMax: 4_096 } as const;
@@ -111,7 +120,7 @@ soak(
   },
 );
 
-soak('another node takes over when the exporting one dies', async (t) => {
+soak('if the exporting node crashes, another node completes the export', async (t) => {
   const { cluster, directory, dataDir } = await runningCluster(t);
   await fill(cluster);
   const file = join(directory, 'backup');
@@ -123,21 +132,24 @@ soak('another node takes over when the exporting one dies', async (t) => {
   t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
 });
 
-soak('an export whose cluster closes leaves the older file and nothing else', async (t) => {
-  const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
-  const file = join(directory, 'backup');
-  await exportTo(file, dataDir);
-  const older = readFileSync(file);
-  await fill(cluster);
-  const operator = await interrupted(t, dataDir, () => cluster.close());
+soak(
+  'if the cluster closes during an export, the previous backup is intact and no temporary file remains',
+  async (t) => {
+    const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
+    const file = join(directory, 'backup');
+    await exportTo(file, dataDir);
+    const older = readFileSync(file);
+    await fill(cluster);
+    const operator = await interrupted(t, dataDir, () => cluster.close());
 
-  await t.throwsAsync(
-    exportRunning(operator, { file, codec: undefined }, { ...limit, timeoutMs: 3_000 }),
-  );
+    await t.throwsAsync(
+      exportRunning(operator, { file, codec: undefined }, { ...limit, timeoutMs: 3_000 }),
+    );
 
-  t.true(readFileSync(file).equals(older));
-  t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
-});
+    t.true(readFileSync(file).equals(older));
+    t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
+  },
+);
 
 soak('exports abandoned by their readers do not block the next export', async (t) => {
   const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
@@ -152,32 +164,41 @@ soak('exports abandoned by their readers do not block the next export', async (t
   t.like(await exportTo(join(directory, 'backup'), dataDir), { exitCode: 0, stderr: '' });
 });
 
-soak('without a majority only --allow-stale exports what is left', async (t) => {
-  const { cluster, directory, dataDir } = await runningCluster(t);
-  await cluster.set('k', 'v');
-  const followers = cluster.nodes.filter((id) => id !== cluster.leaderId);
-  await cluster.crash(followers, { restart: false });
-  const file = join(directory, 'backup');
+soak(
+  'without a quorum, the export fails with RAFT_SNAPSHOT_STALE unless --allow-stale is given',
+  async (t) => {
+    const { cluster, directory, dataDir } = await runningCluster(t);
+    await cluster.set('k', 'v');
+    const followers = cluster.nodes.filter((id) => id !== cluster.leaderId);
+    await cluster.crash(followers, { restart: false });
+    const file = join(directory, 'backup');
 
-  t.regex((await exportTo(file, dataDir)).stderr, /RAFT_SNAPSHOT_STALE: .* has no quorum/);
-  t.deepEqual(readdirSync(directory), ['data']);
-  const { exitCode, stdout } = await exportTo(file, dataDir, '--allow-stale');
+    t.regex((await exportTo(file, dataDir)).stderr, /RAFT_SNAPSHOT_STALE: .* has no quorum/);
+    t.deepEqual(readdirSync(directory), ['data']);
+    const { exitCode, stdout } = await exportTo(file, dataDir, '--allow-stale');
 
-  t.is(exitCode, 0);
-  t.regex(stdout, /up to log index \d+ .* Later writes are not included, because .* has no quorum/);
-  t.is(await (await restore(t, file)).get('k'), 'v');
-});
+    t.is(exitCode, 0);
+    t.regex(
+      stdout,
+      /up to log index \d+ .* Later writes are not included, because .* has no quorum/,
+    );
+    t.is(await (await restore(t, file)).get('k'), 'v');
+  },
+);
 
-soak('a target that cannot be replaced gets one error, and stays as it is', async (t) => {
-  const { directory, dataDir } = await runningCluster(t, { size: 1 });
-  execFileSync('mkfifo', [join(directory, 'fifo')]);
-  mkdirSync(join(directory, 'folder'));
+soak(
+  'exporting to a FIFO, a directory or a missing directory gives one error and changes nothing',
+  async (t) => {
+    const { directory, dataDir } = await runningCluster(t, { size: 1 });
+    execFileSync('mkfifo', [join(directory, 'fifo')]);
+    mkdirSync(join(directory, 'folder'));
 
-  for (const name of ['fifo', 'folder', 'missing/backup']) {
-    const { exitCode, stderr } = await exportTo(join(directory, name), dataDir);
-    t.not(exitCode, 0);
-    t.regex(stderr, /^balsa: RAFT_\w+: .*\n$/);
-  }
-  t.true(statSync(join(directory, 'fifo')).isFIFO());
-  t.deepEqual(readdirSync(directory).sort(), ['data', 'fifo', 'folder']);
-});
+    for (const name of ['fifo', 'folder', 'missing/backup']) {
+      const { exitCode, stderr } = await exportTo(join(directory, name), dataDir);
+      t.not(exitCode, 0);
+      t.regex(stderr, /^balsa: RAFT_\w+: .*\n$/);
+    }
+    t.true(statSync(join(directory, 'fifo')).isFIFO());
+    t.deepEqual(readdirSync(directory).sort(), ['data', 'fifo', 'folder']);
+  },
+);

@@ -1,4 +1,7 @@
-/** `balsa member` on a program that runs, and on a closed directory. */
+/**
+ * Tests `balsa member`, which lists and changes the members of a running or closed cluster. An
+ * operator is the CLI's connection to a running application.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../../src/base/time/clock.js';
@@ -44,7 +47,7 @@ test('an etcd store and a directory without a cluster are both rejected', async 
   const { dataDir } = placeOf(t);
 
   for (const words of [['list'], ['add'], ['promote', 'a'], ['remove', 'a'], ['replace', 'a']]) {
-    // The URL names no server: the refusal comes before it is read.
+    // The URL has no server, because the command is rejected before the URL is parsed.
     const etcd = await balsaHere(['member', ...words, '--store', 'etcd://']);
     const empty = await memberOf(dataDir)(...words);
 
@@ -55,34 +58,37 @@ test('an etcd store and a directory without a cluster are both rejected', async 
   t.false(existsSync(dataDir));
 });
 
-soak('a change that is rejected says so, and changes nothing', async (t) => {
-  const { dataDir, cluster } = await runningCluster(t);
-  const member = memberOf(dataDir);
-  await cluster.crash('n3', { restart: false });
-  const cases: [string[], number, string][] = [
-    [['remove', 'n1'], 1, 'RAFT_NO_QUORUM'],
-    [['remove', 'n9'], 2, 'RAFT_UNKNOWN_NODE'],
-    [['add', 'n1'], 2, 'RAFT_INVALID_OPTION'],
-    [['add', '../\u001b[2J'], 2, 'RAFT_INVALID_OPTION'],
-    [['add', 'x'.repeat(20_000)], 1, 'RAFT_VALUE_TOO_LARGE'],
-    [['add', '--node-dir', join(dataDir, 'n1')], 2, 'RAFT_INVALID_OPTION'],
-    [['promote', 'n2'], 2, 'RAFT_INVALID_OPTION'],
-    [['replace', 'all'], 2, 'RAFT_INVALID_OPTION'],
-  ];
+soak(
+  "an invalid membership change reports its error code and the outcome 'rejected', and changes nothing",
+  async (t) => {
+    const { dataDir, cluster } = await runningCluster(t);
+    const member = memberOf(dataDir);
+    await cluster.crash('n3', { restart: false });
+    const cases: [string[], number, string][] = [
+      [['remove', 'n1'], 1, 'RAFT_NO_QUORUM'],
+      [['remove', 'n9'], 2, 'RAFT_UNKNOWN_NODE'],
+      [['add', 'n1'], 2, 'RAFT_INVALID_OPTION'],
+      [['add', '../\u001b[2J'], 2, 'RAFT_INVALID_OPTION'],
+      [['add', 'x'.repeat(20_000)], 1, 'RAFT_VALUE_TOO_LARGE'],
+      [['add', '--node-dir', join(dataDir, 'n1')], 2, 'RAFT_INVALID_OPTION'],
+      [['promote', 'n2'], 2, 'RAFT_INVALID_OPTION'],
+      [['replace', 'all'], 2, 'RAFT_INVALID_OPTION'],
+    ];
 
-  for (const [words, exitCode, code] of cases) {
-    const ended = await member(...words, '--json');
+    for (const [words, exitCode, code] of cases) {
+      const ended = await member(...words, '--json');
 
-    t.like(JSON.parse(ended.stdout), { outcome: 'rejected', problem: { code } });
-    t.is(ended.exitCode, exitCode);
-    t.regex(
-      ended.stderr,
-      /^balsa: RAFT_\P{Cc}*\nbalsa: The membership change was not applied\.\n$/u,
-    );
-  }
-  t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3'], learners: [] });
-  t.deepEqual(await member('replace', 'n3'), done('Replaced n3 with n4. Voters: n1, n2, n4.'));
-});
+      t.like(JSON.parse(ended.stdout), { outcome: 'rejected', problem: { code } });
+      t.is(ended.exitCode, exitCode);
+      t.regex(
+        ended.stderr,
+        /^balsa: RAFT_\P{Cc}*\nbalsa: The membership change was not applied\.\n$/u,
+      );
+    }
+    t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3'], learners: [] });
+    t.deepEqual(await member('replace', 'n3'), done('Replaced n3 with n4. Voters: n1, n2, n4.'));
+  },
+);
 
 soak('the outcome is unknown if the connection closes before the response', async (t) => {
   const { dataDir } = placeOf(t);
@@ -99,20 +105,23 @@ soak('the outcome is unknown if the connection closes before the response', asyn
   t.regex(stderr, /may have been applied/);
 });
 
-soak('an order that the program reads after its time limit is dropped', async (t) => {
-  const { assembly, changes, client } = await startParts(resolveOptions({ size: 1 }), 'private', {
-    isListed: false,
-  });
-  t.teardown(() => assembly.close(client));
-  const late = { timeoutMs: 60_000, untilMs: systemClock.nowMs() - 2_000 };
+soak(
+  'a change request that the application reads after its deadline fails with RAFT_TIMEOUT and is not applied',
+  async (t) => {
+    const { assembly, changes, client } = await startParts(resolveOptions({ size: 1 }), 'private', {
+      isListed: false,
+    });
+    t.teardown(() => assembly.close(client));
+    const late = { timeoutMs: 60_000, untilMs: systemClock.nowMs() - 2_000 };
 
-  const error = await t.throwsAsync(
-    carryOutChange(assembly, changes, { order: { kind: 'add' }, ...late }),
-  );
+    const error = await t.throwsAsync(
+      carryOutChange(assembly, changes, { order: { kind: 'add' }, ...late }),
+    );
 
-  t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
-  t.deepEqual(assembly.members.table.ids, ['n1']);
-});
+    t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
+    t.deepEqual(assembly.members.table.ids, ['n1']);
+  },
+);
 
 soak('the members of a program whose thread is blocked can be listed', async (t) => {
   const { dataDir } = placeOf(t);
@@ -147,35 +156,41 @@ soak(
   },
 );
 
-soak('an operator who has paused a node leaves after its removal', async (t) => {
-  const { dataDir, cluster } = await runningCluster(t, { size: 1 });
-  for (const name of ['a', 'b']) await cluster.addNode(name, { learner: true });
-  const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
-  for (const node of ['a', 'b']) await operator.call('order', [{ kind: 'pause', node }]);
-  await cluster.removeNode('a');
-  const resumed = cluster.once('node-resumed');
+soak(
+  "a disconnecting operator's paused nodes are resumed, even if one of them was removed",
+  async (t) => {
+    const { dataDir, cluster } = await runningCluster(t, { size: 1 });
+    for (const name of ['a', 'b']) await cluster.addNode(name, { learner: true });
+    const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
+    for (const node of ['a', 'b']) await operator.call('order', [{ kind: 'pause', node }]);
+    await cluster.removeNode('a');
+    const resumed = cluster.once('node-resumed');
 
-  await operator.close();
+    await operator.close();
 
-  t.like(await resumed, { nodeId: 'b' });
-});
+    t.like(await resumed, { nodeId: 'b' });
+  },
+);
 
-soak('a command without the custom machine passes its state on to a new node', async (t) => {
-  const stateMachine = new URL('../../sharing/peer/fixtures/tally-machine.js', import.meta.url);
-  const options = { size: 1, stateMachine, checkpointBytes: 2 ** 20, requestTimeoutMs: 60_000 };
-  const { dataDir, cluster } = await runningCluster(t, options);
-  await cluster.submit('a');
-  while (cluster.status().nodes.some(({ firstLogIndex }) => firstLogIndex <= 1)) {
-    await cluster.set('filler', 'x'.repeat(2 ** 18));
-  }
-  await cluster.submit('a');
-  await cluster.close();
+soak(
+  "member replace copies a custom state machine's state to the new node without loading its module",
+  async (t) => {
+    const stateMachine = new URL('../../sharing/peer/fixtures/tally-machine.js', import.meta.url);
+    const options = { size: 1, stateMachine, checkpointBytes: 2 ** 20, requestTimeoutMs: 60_000 };
+    const { dataDir, cluster } = await runningCluster(t, options);
+    await cluster.submit('a');
+    while (cluster.status().nodes.some(({ firstLogIndex }) => firstLogIndex <= 1)) {
+      await cluster.set('filler', 'x'.repeat(2 ** 18));
+    }
+    await cluster.submit('a');
+    await cluster.close();
 
-  t.deepEqual(await memberOf(dataDir)('replace', 'n1'), done('Replaced n1 with n2. Voters: n2.'));
+    t.deepEqual(await memberOf(dataDir)('replace', 'n1'), done('Replaced n1 with n2. Voters: n2.'));
 
-  await using reopened = await createCluster({ dataDir, ...options });
-  t.like(await reopened.submit('a'), { result: 3 });
-});
+    await using reopened = await createCluster({ dataDir, ...options });
+    t.like(await reopened.submit('a'), { result: 3 });
+  },
+);
 
 soak('the members of a closed directory are changed and listed', async (t) => {
   const { dataDir, directory, cluster } = await runningCluster(t, { size: 1 });

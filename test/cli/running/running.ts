@@ -1,4 +1,4 @@
-/** A cluster on disk for commands to look at, in this process or in a program of its own. */
+/** Starts clusters on disk for CLI commands to inspect, in this process or in a child process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { steadyCluster } from '../../lab/live/steady-cluster.js';
 import { directoryOf } from '../../support/directory.js';
 import { balsaHere } from '../in-process.js';
 
-/** More than a busy machine needs. */
+/** A timeout flag that is generous even on a busy machine. */
 export const patient: readonly string[] = ['--timeout-ms', '60000'];
 
 export interface Place {
@@ -34,7 +34,7 @@ export async function runningCluster(
   return { ...place, cluster };
 }
 
-/** Resolves when the program has written `greeting`. With `block`, its own thread then stands. */
+/** Resolves once the program has written `greeting`. With `block`, its main thread then blocks. */
 export function startProgram(
   t: ExecutionContext,
   dataDir: string,
@@ -76,7 +76,7 @@ export async function statusOf(
   return { exitCode, ...JSON.parse(stdout) };
 }
 
-/** The code of the problem of each node, or `null`. */
+/** Returns each node's error code, or `null` if the node is healthy. */
 export function codesOf({ nodes }: Health): Record<string, string | null> {
   return Object.fromEntries(nodes.map(({ id, problem }) => [id, problem?.code ?? null]));
 }

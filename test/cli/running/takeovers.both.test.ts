@@ -1,4 +1,7 @@
-/** The causes and downtimes of takeovers, between real processes that end in every way. */
+/**
+ * Tests how `balsa status` and the dashboard report host failovers (takeovers), in which another
+ * process takes over a store. Each has a downtime and a cause, either `crash` or `deployment`.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -72,25 +75,28 @@ test.serial(
   },
 );
 
-soak('each way to end has its cause, which outlasts all processes that saw it', async (t) => {
-  const { dataDir } = placeOf(t);
-  let host = await begin(t, dataDir);
-  let takeovers = [];
+soak(
+  'each way for a host to exit is classified as crash or deployment, and the list survives later failovers',
+  async (t) => {
+    const { dataDir } = placeOf(t);
+    let host = await begin(t, dataDir);
+    let takeovers = [];
 
-  for (const [way] of causes) {
-    const next = await begin(t, dataDir);
-    await end(host, way);
-    takeovers = await takeoversAfter(dataDir, host);
-    host = next;
-  }
+    for (const [way] of causes) {
+      const next = await begin(t, dataDir);
+      await end(host, way);
+      takeovers = await takeoversAfter(dataDir, host);
+      host = next;
+    }
 
-  t.deepEqual(
-    takeovers.map(({ cause, downtimeMs }) => [cause, downtimeMs > 0]).reverse(),
-    causes.map(([, cause]) => [cause, true]),
-  );
-  await end(host, 'close');
-  t.false(existsSync(join(dataDir, '.sockets')));
-});
+    t.deepEqual(
+      takeovers.map(({ cause, downtimeMs }) => [cause, downtimeMs > 0]).reverse(),
+      causes.map(([, cause]) => [cause, true]),
+    );
+    await end(host, 'close');
+    t.false(existsSync(join(dataDir, '.sockets')));
+  },
+);
 
 soak('a dashboard reports the restarts of an application whose store is not shared', async (t) => {
   const { dataDir } = placeOf(t);
@@ -112,21 +118,24 @@ soak('a dashboard reports the restarts of an application whose store is not shar
   }
 });
 
-soak('a program that starts after a crash says so, although nobody has seen it', async (t) => {
-  const { dataDir } = placeOf(t);
-  const takeovers = async () => (await statusOf(['--data-dir', dataDir, ...patient])).takeovers;
-  const first = await begin(t, dataDir, 'private');
-  t.is(await takeovers(), undefined);
-  await end(first, '1');
-  t.like(await balsaHere(['set', 'k', '1', '--data-dir', dataDir, ...patient]), { exitCode: 0 });
+soak(
+  'a start after a crash is reported as a failover, even if no other process observed the crash',
+  async (t) => {
+    const { dataDir } = placeOf(t);
+    const takeovers = async () => (await statusOf(['--data-dir', dataDir, ...patient])).takeovers;
+    const first = await begin(t, dataDir, 'private');
+    t.is(await takeovers(), undefined);
+    await end(first, '1');
+    t.like(await balsaHere(['set', 'k', '1', '--data-dir', dataDir, ...patient]), { exitCode: 0 });
 
-  const second = await begin(t, dataDir, 'private');
-  t.like(await takeovers(), [
-    { cause: 'crash', pid: second.pid, pidBefore: null, downtimeMs: null },
-  ]);
-  await end(second, '0');
-  t.false(existsSync(join(dataDir, '.sockets')));
+    const second = await begin(t, dataDir, 'private');
+    t.like(await takeovers(), [
+      { cause: 'crash', pid: second.pid, pidBefore: null, downtimeMs: null },
+    ]);
+    await end(second, '0');
+    t.false(existsSync(join(dataDir, '.sockets')));
 
-  await begin(t, dataDir, 'private');
-  t.is(await takeovers(), undefined);
-});
+    await begin(t, dataDir, 'private');
+    t.is(await takeovers(), undefined);
+  },
+);

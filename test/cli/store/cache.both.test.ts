@@ -1,4 +1,4 @@
-/** `balsa cache` on each kind of store. */
+/** Tests `balsa cache list` and `clear` on a running cluster, a closed directory and etcd. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';

@@ -1,4 +1,7 @@
-/** The commands for keys on a directory whose program does not run. */
+/**
+ * Tests `balsa get`, `set`, `delete`, `keys` and `watch` on a closed data directory, where the
+ * command has to start the nodes itself, without the application's options or state machines.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -55,20 +58,23 @@ soak("a single node's directory is rejected, and a lost node is tolerated", asyn
   t.like(await balsa(place.words('get', 'a')), { exitCode: 0, stdout: '1\n' });
 });
 
-soak('a custom machine loses no command when a command writes without it', async (t) => {
-  const options = { machines: { pile: pileMachine }, stateMachine: listMachine, size: 3 };
-  const first = await closedPlace(t, (c) => c.machine('pile').submit('abc'), options);
-  // More than a node leaves in its log when it closes.
-  for (const key of ['a', 'b', 'c']) {
-    const input = 'x'.repeat(500_000);
-    t.like(await balsa(first.words('set', key), { input }), { exitCode: 0, stderr: '' });
-  }
+soak(
+  "CLI writes made without a custom state machine's module do not lose that state machine's state",
+  async (t) => {
+    const options = { machines: { pile: pileMachine }, stateMachine: listMachine, size: 3 };
+    const first = await closedPlace(t, (c) => c.machine('pile').submit('abc'), options);
+    // Enough data to trigger a snapshot when a node closes.
+    for (const key of ['a', 'b', 'c']) {
+      const input = 'x'.repeat(500_000);
+      t.like(await balsa(first.words('set', key), { input }), { exitCode: 0, stderr: '' });
+    }
 
-  t.is((await first.run('keys')).stdout, 'a\nb\nc\n');
-  await using cluster = await first.open();
-  t.is(await cluster.machine('pile').query(null), 3);
-  t.is((await cluster.get<string>('c'))?.length, 500_000);
-});
+    t.is((await first.run('keys')).stdout, 'a\nb\nc\n');
+    await using cluster = await first.open();
+    t.is(await cluster.machine('pile').query(null), 3);
+    t.is((await cluster.get<string>('c'))?.length, 500_000);
+  },
+);
 
 const ticketMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
 
@@ -76,49 +82,58 @@ for (const [what, command] of [
   ['errors', 'no'],
   ['long results', 500_000],
 ]) {
-  soak(`a command without the custom machine finds the same keys after its ${what}`, async (t) => {
-    const write = async (cluster) => {
-      const submit = (_, at) =>
-        cluster.submit(command, at < 2 ? { once: `${at}` } : {}).catch(() => {});
-      await Promise.all([...Array.from({ length: 12 }, submit), cluster.increment('sum')]);
-      await cluster.transaction(async (tx) => tx.set('sum', 10 * (await tx.get('sum'))));
-    };
-    const place = await closedPlace(t, write, { stateMachine: ticketMachine });
+  soak(
+    `without the custom state machine, the CLI replays the same keys from a log that includes its ${what}`,
+    async (t) => {
+      const write = async (cluster) => {
+        const submit = (_, at) =>
+          cluster.submit(command, at < 2 ? { once: `${at}` } : {}).catch(() => {});
+        await Promise.all([...Array.from({ length: 12 }, submit), cluster.increment('sum')]);
+        await cluster.transaction(async (tx) => tx.set('sum', 10 * (await tx.get('sum'))));
+      };
+      const place = await closedPlace(t, write, { stateMachine: ticketMachine });
 
-    t.is((await place.run('get', 'sum')).stdout, '10\n');
-  });
+      t.is((await place.run('get', 'sum')).stdout, '10\n');
+    },
+  );
 }
 
-soak('a command keeps the limits of the program: of values, and of the store', async (t) => {
-  const large = 'x'.repeat(3 * 2 ** 20);
-  const limits = { entryBytesMax: 2 ** 23, valueBytesMax: 2 ** 22, storeBytesMax: 7 * 2 ** 20 };
-  const place = await closedPlace(t, (c) => c.set('a', large), { ...limits, size: 3 });
+soak(
+  "the CLI uses the application's stored limits for the value size and the store size",
+  async (t) => {
+    const large = 'x'.repeat(3 * 2 ** 20);
+    const limits = { entryBytesMax: 2 ** 23, valueBytesMax: 2 ** 22, storeBytesMax: 7 * 2 ** 20 };
+    const place = await closedPlace(t, (c) => c.set('a', large), { ...limits, size: 3 });
 
-  const got = await place.run('get', 'a', '--raw');
-  const set = await place.run('set', 'b', large);
-  const refused = await place.run('set', 'c', large);
+    const got = await place.run('get', 'a', '--raw');
+    const set = await place.run('set', 'b', large);
+    const refused = await place.run('set', 'c', large);
 
-  t.true(got.stdout === large);
-  t.like(set, { exitCode: 0, stderr: '' });
-  t.regex(refused.stderr, /RAFT_OVERLOADED/);
-  t.is((await place.run('delete', 'a')).stdout, '1\n');
-  t.is((await place.run('set', 'c', large)).exitCode, 0);
-});
+    t.true(got.stdout === large);
+    t.like(set, { exitCode: 0, stderr: '' });
+    t.regex(refused.stderr, /RAFT_OVERLOADED/);
+    t.is((await place.run('delete', 'a')).stdout, '1\n');
+    t.is((await place.run('set', 'c', large)).exitCode, 0);
+  },
+);
 
-soak('a command replays the log with the sessions that the program had', async (t) => {
-  const place = await closedPlace(
-    t,
-    async (cluster) => {
-      await cluster.increment('count', 1, { once: { session: 'job', serial: 1 } });
-      // With the default of `outstandingMax`, the next number is forgotten after this one.
-      await cluster.increment('count', 1, { once: { session: 'job', serial: 100_000 } });
-      await cluster.increment('count', 1, { once: { session: 'job', serial: 2 } });
-    },
-    { outstandingMax: 2 ** 20 },
-  );
+soak(
+  "the CLI replays the log with the application's outstandingMax, so no session write is dropped",
+  async (t) => {
+    const place = await closedPlace(
+      t,
+      async (cluster) => {
+        await cluster.increment('count', 1, { once: { session: 'job', serial: 1 } });
+        // With the default of `outstandingMax`, the next number is forgotten after this one.
+        await cluster.increment('count', 1, { once: { session: 'job', serial: 100_000 } });
+        await cluster.increment('count', 1, { once: { session: 'job', serial: 2 } });
+      },
+      { outstandingMax: 2 ** 20 },
+    );
 
-  t.is((await place.run('get', 'count')).stdout, '3\n');
-});
+    t.is((await place.run('get', 'count')).stdout, '3\n');
+  },
+);
 
 for (const name of ['015d181-killed', '8a61e6b-json']) {
   soak(`only --upgrade changes the directory of an earlier release (${name})`, async (t) => {
@@ -148,7 +163,7 @@ for (const name of ['015d181-killed', '8a61e6b-json']) {
   });
 }
 
-soak('set does not guess the codec of a directory that records none', async (t) => {
+soak('set requires --codec on a directory that does not record its codec', async (t) => {
   const { dataDir } = unpack(t, '8a61e6b-json');
   const before = bytesIn(dataDir);
 
@@ -159,17 +174,20 @@ soak('set does not guess the codec of a directory that records none', async (t) 
   t.deepEqual(bytesIn(dataDir), before);
 });
 
-soak('only its program upgrades a directory with a custom machine', async (t) => {
-  const { dataDir } = unpack(t, '015d181-machine');
-  const before = bytesIn(dataDir);
+soak(
+  '--upgrade fails with RAFT_WRONG_MACHINE on a directory that has a custom state machine',
+  async (t) => {
+    const { dataDir } = unpack(t, '015d181-machine');
+    const before = bytesIn(dataDir);
 
-  const listed = await placeAt(dataDir).run('keys');
-  const refused = await placeAt(dataDir).run('set', 'a', '1', '--upgrade', '--codec', 'balsa');
+    const listed = await placeAt(dataDir).run('keys');
+    const refused = await placeAt(dataDir).run('set', 'a', '1', '--upgrade', '--codec', 'balsa');
 
-  t.deepEqual(listed, { exitCode: 0, stdout: '', stderr: '' });
-  t.regex(refused.stderr, /RAFT_WRONG_MACHINE/);
-  t.deepEqual(bytesIn(dataDir), before);
-});
+    t.deepEqual(listed, { exitCode: 0, stdout: '', stderr: '' });
+    t.regex(refused.stderr, /RAFT_WRONG_MACHINE/);
+    t.deepEqual(bytesIn(dataDir), before);
+  },
+);
 
 const asRoot = needing(process.geteuid?.() === 0, soak);
 const nobody = 65_534;
@@ -179,49 +197,64 @@ function ownersIn(directory: string): number[] {
   return [...new Set(names.map((name) => lstatSync(join(directory, name)).uid))];
 }
 
-/** Root is refused where the owner cannot read the installation, as in a private home. */
+/** Root is rejected if the owner cannot read the installation, as in a private home directory. */
 const isReadable =
   spawnSync('test', ['-r', fileURLToPath(import.meta.url)], { uid: nobody, gid: nobody }).status ===
   0;
 const asRootForOwner = needing(isReadable && process.geteuid?.() === 0, soak);
 
-asRootForOwner('root leaves no file of its own, even if it is killed', async (t) => {
-  const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
-  chmodSync(dirname(place.dataDir), 0o755);
-  execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
+asRootForOwner(
+  "commands run as root leave no root-owned file in another user's directory, even if killed",
+  async (t) => {
+    const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
+    chmodSync(dirname(place.dataDir), 0o755);
+    execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
 
-  for (const key of ['b', 'c', 'd']) {
-    const input = 'x'.repeat(500_000);
-    t.like(await balsa(place.words('set', key), { input }), { exitCode: 0, stderr: '' });
-  }
-  const got = await balsa(place.words('get', 'a'));
-  const copy = join(dirname(place.dataDir), 'copy');
-  const migrated = await balsa(['migrate', '--from', place.dataDir, '--to', copy]);
-  const into = await balsa(['migrate', '--from', copy, '--to', place.dataDir, '--replace']);
-  const [n1 = '', ...others] = ['n1', 'n2', 'n3'].map((node) => join(place.dataDir, node));
-  rmSync(n1, { recursive: true });
-  const rebuilt = await balsa(['log', 'rebuild', n1, ...others]);
-  const locking = start(place.words('lock', 'a', '--', 'sh', '-c', 'echo $(id -u) $(id -g); cat'));
-  const ids = await lineWith(locking, ' ');
-  locking.process.kill('SIGKILL');
-  await locking.ended;
+    for (const key of ['b', 'c', 'd']) {
+      const input = 'x'.repeat(500_000);
+      t.like(await balsa(place.words('set', key), { input }), { exitCode: 0, stderr: '' });
+    }
+    const got = await balsa(place.words('get', 'a'));
+    const copy = join(dirname(place.dataDir), 'copy');
+    const migrated = await balsa(['migrate', '--from', place.dataDir, '--to', copy]);
+    const into = await balsa(['migrate', '--from', copy, '--to', place.dataDir, '--replace']);
+    const [n1 = '', ...others] = ['n1', 'n2', 'n3'].map((node) => join(place.dataDir, node));
+    rmSync(n1, { recursive: true });
+    const rebuilt = await balsa(['log', 'rebuild', n1, ...others]);
+    const locking = start(
+      place.words('lock', 'a', '--', 'sh', '-c', 'echo $(id -u) $(id -g); cat'),
+    );
+    const ids = await lineWith(locking, ' ');
+    locking.process.kill('SIGKILL');
+    await locking.ended;
 
-  t.is(got.stdout, '1\n');
-  t.is(migrated.exitCode, 0, migrated.stderr);
-  t.regex(into.stderr, /RAFT_ACCESS_DENIED/);
-  t.is(rebuilt.exitCode, 0, rebuilt.stderr);
-  t.is(ids, '0 0');
-  t.deepEqual(ownersIn(place.dataDir), [nobody]);
-});
+    t.is(got.stdout, '1\n');
+    t.is(migrated.exitCode, 0, migrated.stderr);
+    t.regex(into.stderr, /RAFT_ACCESS_DENIED/);
+    t.is(rebuilt.exitCode, 0, rebuilt.stderr);
+    t.is(ids, '0 0');
+    t.deepEqual(ownersIn(place.dataDir), [nobody]);
+  },
+);
 
-asRoot('root replaces the state of a directory as its owner, from a file of its own', async (t) => {
-  const file = join(directoryOf(t), 'backup');
-  const place = await closedPlace(t, (cluster) => cluster.exportSnapshot(file));
-  chmodSync(dirname(place.dataDir), 0o755);
-  execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
+asRoot(
+  "snapshot import --replace run as root reads a root-owned backup and keeps the directory's owner",
+  async (t) => {
+    const file = join(directoryOf(t), 'backup');
+    const place = await closedPlace(t, (cluster) => cluster.exportSnapshot(file));
+    chmodSync(dirname(place.dataDir), 0o755);
+    execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
 
-  const ended = await balsa(['snapshot', 'import', file, '--data-dir', place.dataDir, '--replace']);
+    const ended = await balsa([
+      'snapshot',
+      'import',
+      file,
+      '--data-dir',
+      place.dataDir,
+      '--replace',
+    ]);
 
-  t.like(ended, { exitCode: 0, stderr: '' });
-  t.deepEqual(ownersIn(place.dataDir), [nobody]);
-});
+    t.like(ended, { exitCode: 0, stderr: '' });
+    t.deepEqual(ownersIn(place.dataDir), [nobody]);
+  },
+);

@@ -1,4 +1,6 @@
-/** How `balsa set` and `balsa delete` protect deadlines and the keys of queues and caches. */
+/**
+ * Tests how `balsa set` and `balsa delete` protect TTLs and the internal keys of queues and caches.
+ */
 import { Readable } from 'node:stream';
 import test from 'ava';
 import { openCache } from '../../../src/features/cache/index.js';
@@ -60,13 +62,16 @@ test.serial('a range whose bound is a key of the maximum length is deleted @slow
   t.like(await place.run('delete', '--lte', longest), { exitCode: 0, stdout: '1\n' });
 });
 
-test.serial('a star that matches nothing is explained on standard error @slow', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  await cluster.set('user/1', 1);
+test.serial(
+  'a * in a key that matches nothing prints a hint that it is not a wildcard @slow',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    await cluster.set('user/1', 1);
 
-  for (const [name, ...words] of [['keys'], ['keys', '--count'], ['delete']]) {
-    t.regex((await place.run(name, ...words, 'user/*')).stderr, /not a wildcard/);
-  }
-  t.true(await cluster.has('user/1'));
-});
+    for (const [name, ...words] of [['keys'], ['keys', '--count'], ['delete']]) {
+      t.regex((await place.run(name, ...words, 'user/*')).stderr, /not a wildcard/);
+    }
+    t.true(await cluster.has('user/1'));
+  },
+);

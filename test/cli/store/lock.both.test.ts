@@ -1,4 +1,7 @@
-/** `balsa lock`, and the command that it runs. */
+/**
+ * Tests `balsa lock`, which runs a command while it holds a lock. The lock must be held for as long
+ * as the command or any of its descendants is running.
+ */
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -13,7 +16,7 @@ const shell = (script: string): string[] => ['--', 'sh', '-c', script];
 const stubborn = shell('(trap "" TERM; echo ready; sleep 1000) & wait');
 
 test.serial(
-  'lock gives its command the token, its words and input, and its exit code',
+  'lock passes the fencing token, arguments, environment and stdin to the command, and returns its exit code',
   async (t) => {
     const place = newPlace(t);
     await using cluster = await place.open();
@@ -31,20 +34,23 @@ test.serial(
   },
 );
 
-soak('commands under one lock take turns, also on a closed directory', async (t) => {
-  const place = await closedPlace(t, async () => {});
-  const file = join(dirname(place.dataDir), 'turns');
-  const script = shell('for word in a b; do echo $BALSA_LOCK_TOKEN >> "$0"; sleep 0.1; done');
+soak(
+  'five commands under the same lock run one at a time, even on a closed directory',
+  async (t) => {
+    const place = await closedPlace(t, async () => {});
+    const file = join(dirname(place.dataDir), 'turns');
+    const script = shell('for word in a b; do echo $BALSA_LOCK_TOKEN >> "$0"; sleep 0.1; done');
 
-  const ended = await Promise.all(
-    Array.from({ length: 5 }, () => balsa(place.words('lock', 'job', ...script, file))),
-  );
+    const ended = await Promise.all(
+      Array.from({ length: 5 }, () => balsa(place.words('lock', 'job', ...script, file))),
+    );
 
-  for (const one of ended) t.deepEqual(one, { exitCode: 0, stdout: '', stderr: '' });
-  const tokens = readFileSync(file, 'utf8').trim().split('\n').map(Number);
-  const turns = [...new Set(tokens)].toSorted((a, b) => a - b);
-  t.deepEqual([turns.length, tokens], [5, turns.flatMap((token) => [token, token])]);
-});
+    for (const one of ended) t.deepEqual(one, { exitCode: 0, stdout: '', stderr: '' });
+    const tokens = readFileSync(file, 'utf8').trim().split('\n').map(Number);
+    const turns = [...new Set(tokens)].toSorted((a, b) => a - b);
+    t.deepEqual([turns.length, tokens], [5, turns.flatMap((token) => [token, token])]);
+  },
+);
 
 soak('lock forwards each signal and holds the lock until the command exits', async (t) => {
   const place = newPlace(t);
@@ -79,7 +85,7 @@ soak('losing the lock terminates the command and its children', async (t) => {
   t.deepEqual(await running.ended, { exitCode: 5, stdout: 'ready\n', stderr });
 });
 
-soak('the command and its children end when balsa is killed', async (t) => {
+soak('killing balsa terminates the command and its children, and frees the lock', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const running = start(place.words('lock', 'job', '--ttl-ms', '600000', ...stubborn));
@@ -89,54 +95,63 @@ soak('the command and its children end when balsa is killed', async (t) => {
   running.process.kill('SIGKILL');
 
   await running.ended;
-  // After 110 s the test stops waiting for the output of a child that lives.
+  // If a child survived, `ended` would resolve only when the helper gives up after 110 s.
   t.true(performance.now() - sinceMs < 100_000);
   await using _lock = await cluster.lock('job', { timeoutMs: 60_000 });
 });
 
-soak('a waiter runs nothing if its time is up, or if it is interrupted', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  await using _lock = await cluster.lock('job');
-  const waiters = async (): Promise<number | undefined> => (await cluster.locks())[0]?.waiters;
-
-  const late = await balsa(place.words('lock', 'job', '--wait-ms', '50', '--', 'echo', 'ran'));
-  await until(async () => (await waiters()) === 0);
-  const waiting = start(place.words('lock', 'job', '--', 'echo', 'ran'));
-  await until(async () => (await waiters()) === 1);
-  waiting.process.kill('SIGINT');
-
-  t.like(late, { exitCode: 4, stdout: '' });
-  t.deepEqual(await waiting.ended, { exitCode: 130, stdout: '', stderr: '' });
-  await until(async () => (await waiters()) === 0);
-});
-
-soak('a command that cannot start has the exit code of a shell, and frees the lock', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  const file = join(dirname(place.dataDir), 'text');
-  writeFileSync(file, '');
-
-  t.like(await balsa(place.words('lock', 'job', '--', 'echo a')), { exitCode: 127 });
-  t.like(await balsa(place.words('lock', 'job', '--', file)), { exitCode: 126 });
-  t.deepEqual(await cluster.locks(), []);
-});
-
-soak('a lock of a command stays while its program starts and stops', async (t) => {
-  const place = await closedPlace(t, async () => {});
-  const running = start(place.words('lock', 'job', ...shell('echo $BALSA_LOCK_TOKEN; cat')));
-  const token = Number(await lineWith(running, ''));
-
-  for (const _start of [1, 2]) {
+soak(
+  'a waiting balsa lock does not run its command if --wait-ms expires or it is interrupted',
+  async (t) => {
+    const place = newPlace(t);
     await using cluster = await place.open();
-    t.deepEqual(await cluster.locks(), [{ name: 'job', token, waiters: 0 }]);
-  }
-  running.process.stdin?.end();
+    await using _lock = await cluster.lock('job');
+    const waiters = async (): Promise<number | undefined> => (await cluster.locks())[0]?.waiters;
 
-  t.like(await running.ended, { exitCode: 0, stderr: '' });
-});
+    const late = await balsa(place.words('lock', 'job', '--wait-ms', '50', '--', 'echo', 'ran'));
+    await until(async () => (await waiters()) === 0);
+    const waiting = start(place.words('lock', 'job', '--', 'echo', 'ran'));
+    await until(async () => (await waiters()) === 1);
+    waiting.process.kill('SIGINT');
 
-/** Each runs its argument as a child that only one of the signs of a job gives away. */
+    t.like(late, { exitCode: 4, stdout: '' });
+    t.deepEqual(await waiting.ended, { exitCode: 130, stdout: '', stderr: '' });
+    await until(async () => (await waiters()) === 0);
+  },
+);
+
+soak(
+  'a command that cannot start gives exit code 126 or 127, as in a shell, and frees the lock',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const file = join(dirname(place.dataDir), 'text');
+    writeFileSync(file, '');
+
+    t.like(await balsa(place.words('lock', 'job', '--', 'echo a')), { exitCode: 127 });
+    t.like(await balsa(place.words('lock', 'job', '--', file)), { exitCode: 126 });
+    t.deepEqual(await cluster.locks(), []);
+  },
+);
+
+soak(
+  'a command keeps its lock while the application starts and stops on the same directory',
+  async (t) => {
+    const place = await closedPlace(t, async () => {});
+    const running = start(place.words('lock', 'job', ...shell('echo $BALSA_LOCK_TOKEN; cat')));
+    const token = Number(await lineWith(running, ''));
+
+    for (const _start of [1, 2]) {
+      await using cluster = await place.open();
+      t.deepEqual(await cluster.locks(), [{ name: 'job', token, waiters: 0 }]);
+    }
+    running.process.stdin?.end();
+
+    t.like(await running.ended, { exitCode: 0, stderr: '' });
+  },
+);
+
+/** Each script starts its argument as a child that balsa can detect in only one way. */
 const escapes = {
   'in the background': 'env -i sh -c "$0" 19>&-',
   'in another group': 'env -i timeout 100 sh -c "$0" 19>&-',
@@ -146,7 +161,7 @@ const escapes = {
 
 for (const [where, words] of Object.entries(escapes)) {
   const register = where === 'in the background' ? test.serial : soak;
-  register(`the lock is held while a child works ${where} @slow`, async (t) => {
+  register(`the lock is held until a child that runs ${where} has exited @slow`, async (t) => {
     const place = newPlace(t, { threads: 0 });
     await using cluster = await place.open();
     const file = join(dirname(place.dataDir), 'work');
@@ -214,23 +229,26 @@ soak('--no-wait-children leaves a daemon running', async (t) => {
   t.true(process.kill(Number.parseInt(stdout, 10)));
 });
 
-soak('after Ctrl-Z the command goes on only if it still has the lock', async (t) => {
-  const place = newPlace(t, { threads: 0 });
-  await using cluster = await place.open();
-  const script = shell('trap "" TERM; echo ready; read line; echo $line');
+soak(
+  'after Ctrl-Z and SIGCONT, the command continues only if it still holds the lock',
+  async (t) => {
+    const place = newPlace(t, { threads: 0 });
+    await using cluster = await place.open();
+    const script = shell('trap "" TERM; echo ready; read line; echo $line');
 
-  for (const [exitCode, stdout] of [
-    [0, 'ready\nwork\n'],
-    [5, 'ready\n'],
-  ]) {
-    const running = start(place.words('lock', 'job', '--kill-after-ms', '300', ...script));
-    await lineWith(running, 'ready');
-    running.process.kill('SIGTSTP');
-    await until(() => readFileSync(`/proc/${running.process.pid}/stat`, 'utf8').includes(') T '));
-    await once(running.process.stdin.end('work\n'), 'finish');
-    if (exitCode === 5) await cluster.breakLock('job');
-    running.process.kill('SIGCONT');
+    for (const [exitCode, stdout] of [
+      [0, 'ready\nwork\n'],
+      [5, 'ready\n'],
+    ]) {
+      const running = start(place.words('lock', 'job', '--kill-after-ms', '300', ...script));
+      await lineWith(running, 'ready');
+      running.process.kill('SIGTSTP');
+      await until(() => readFileSync(`/proc/${running.process.pid}/stat`, 'utf8').includes(') T '));
+      await once(running.process.stdin.end('work\n'), 'finish');
+      if (exitCode === 5) await cluster.breakLock('job');
+      running.process.kill('SIGCONT');
 
-    t.like(await running.ended, { exitCode, stdout });
-  }
-});
+      t.like(await running.ended, { exitCode, stdout });
+    }
+  },
+);

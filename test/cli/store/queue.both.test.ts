@@ -1,4 +1,4 @@
-/** `balsa queue` on each kind of store. */
+/** Tests `balsa queue` on a running cluster, a closed directory, a shared store and etcd. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ function commandOn(target: readonly string[], program = balsaHere): Run {
   return (command, ...words) => program(['queue', command, ...target, ...patient, ...words]);
 }
 
-/** Works until so many jobs are failed. */
+/** Runs a failing worker until `count` jobs have failed. */
 async function failJobs(queue: Queue, count: number, message = 'no server'): Promise<void> {
   await using _ = queue.work(() => Promise.reject(new TypeError(message)), { concurrency: 16 });
   await until(async () => (await queue.counts()).failed === count);
@@ -44,7 +44,7 @@ async function fill(store: Store): Promise<void> {
   await openQueue(store, 'a/b').add(1, { delayMs: 3_600_000 });
 }
 
-/** Reads and changes what `fill` has left. */
+/** Runs the main subcommands on the queues that `fill` created. */
 async function tour(t: ExecutionContext, run: Run): Promise<void> {
   const json = async (...words: Parameters<Run>) => {
     const ended = await run(...words, '--json');
@@ -66,7 +66,7 @@ async function tour(t: ExecutionContext, run: Run): Promise<void> {
   ]);
 }
 
-/** The program can work on what the tour has written. */
+/** Asserts that the application can process the jobs after `tour`. */
 async function checkTour(t: ExecutionContext, store: Store): Promise<void> {
   const mails = openQueue(store, 'mails');
   const found: unknown[] = [];
@@ -75,7 +75,7 @@ async function checkTour(t: ExecutionContext, store: Store): Promise<void> {
   t.deepEqual(found, ['x'.repeat(100), { to: 'f1' }, { to: 'ann' }, null]);
 }
 
-test.serial('the queues, jobs and schedules of a running program are tables', async (t) => {
+test.serial("the CLI prints a running store's queues, jobs and schedules as tables", async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   await fill(cluster);
@@ -107,7 +107,7 @@ test.serial('the queues, jobs and schedules of a running program are tables', as
 });
 
 test.serial(
-  'a queue is paused and resumed, and its workers and jobs are seen and cancelled @slow',
+  'the CLI pauses and resumes a queue, lists its workers, and cancels running and waiting jobs @slow',
   async (t) => {
     const place = newPlace(t, { threads: 0 });
     await using cluster = await place.open();
@@ -154,7 +154,7 @@ soak('a paused queue can be resumed after it was cleared', async (t) => {
   t.false(await openQueue(cluster, 'q').isPaused());
 });
 
-soak('--measure-ms gives the rate of the jobs that are completed meanwhile', async (t) => {
+soak('--measure-ms reports the rate of jobs completed during that interval', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const [busy, idle] = [openQueue(cluster, 'busy'), openQueue(cluster, 'idle')];
@@ -219,7 +219,7 @@ soak('a completed job shows its group, progress and result, and can be removed',
   t.deepEqual([await text('remove', 'q', 'c'), await queue.job('c')], ['1\n', undefined]);
 });
 
-test.serial('an invalid balsa queue command line opens no store', async (t) => {
+test.serial('an invalid command line is rejected before the store is opened', async (t) => {
   const run = commandOn(['--data-dir', join(directoryOf(t), 'none')]);
   const cases = [
     [['retry', 'mails'], /No jobs were selected\. Pass one or more job ids, or use --all-failed/],
@@ -243,7 +243,7 @@ test.serial('an invalid balsa queue command line opens no store', async (t) => {
   }
 });
 
-test('a change that is cut short says how far it has come, and begins no more', async (t) => {
+test('a bulk change that fails or is aborted reports how many jobs it changed, and starts no more', async (t) => {
   const timeout = new RaftError('RAFT_TIMEOUT', 'late', { details: { outcome: 'unknown' } });
   const outcomes = [
     [
@@ -268,14 +268,14 @@ test('a change that is cut short says how far it has come, and begins no more', 
   }
 });
 
-test('an age has the largest unit of which it has two', (t) => {
+test('an age is printed in the largest unit in which it is at least 2', (t) => {
   const ages = [1_999, 2_000, 119_999, 120_000, 7_200_000, 172_800_000].map(ageText);
 
   t.deepEqual(ages, ['1999 ms', '2 s', '119 s', '2 min', '2 h', '2 d']);
 });
 
 soak(
-  'what does not exist or cannot be changed gives exit code 4, and the rest is done',
+  'a missing or unchangeable job gives exit code 4, and the other jobs are still changed',
   async (t) => {
     const place = newPlace(t);
     await using cluster = await place.open();
@@ -315,7 +315,7 @@ soak(
   },
 );
 
-soak('list counts the kept jobs, and --all-completed removes only those', async (t) => {
+soak('list counts retained completed jobs, and --all-completed removes only those', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const run = commandOn(['--data-dir', place.dataDir]);
@@ -366,7 +366,7 @@ soak(
   },
 );
 
-soak('no name, id, error or data acts on the terminal, and --quoted reads them back', async (t) => {
+soak('control characters in the output are escaped, and --quoted reads them back', async (t) => {
   const odd = '\u001b[2J\n    at \u009b\u202e"';
   const place = newPlace(t);
   await using cluster = await place.open();
@@ -396,9 +396,9 @@ soak('no name, id, error or data acts on the terminal, and --quoted reads them b
 });
 
 for (const [at, codec] of (['balsa', 'json', 'bytes'] as const).entries()) {
-  soak(`the installed command works on a closed directory with the codec ${codec}`, async (t) => {
+  soak(`balsa queue works on a closed directory with the codec ${codec}`, async (t) => {
     const place = await closedPlace(t, fill, { codec });
-    // A process is dear. Each codec starts one for another third of the commands.
+    // Spawning is slow, so each codec spawns a different third of the commands.
     let step = 0;
     const program = (words: string[]) => (step++ % 3 === at ? balsa : balsaHere)(words);
 
@@ -408,7 +408,7 @@ for (const [at, codec] of (['balsa', 'json', 'bytes'] as const).entries()) {
     await checkTour(t, cluster);
   });
 
-  soak(`it works on a shared store with the codec ${codec}`, async (t) => {
+  soak(`balsa queue works on a shared store with the codec ${codec}`, async (t) => {
     const { dataDir } = newPlace(t);
     await using store = await openStore({ dataDir, codec, size: 1, shared: true });
     await fill(store);
@@ -447,8 +447,8 @@ for (const [at, codec] of (['balsa', 'json', 'bytes'] as const).entries()) {
   );
 }
 
-soak('jobs and watch print values with shared parts one at a time, in a small heap', async (t) => {
-  // A long part fills the 16 MiB of a value with few pieces.
+soak('queue jobs and watch stream 256 MiB of output within a 160 MiB heap', async (t) => {
+  // With a long string, few repetitions reach the 16 MiB output limit.
   let data: unknown = 'x'.repeat(20_000);
   for (let level = 0; level < 100; level += 1) data = [data, data];
   const list = Array(16).fill(data);
@@ -470,7 +470,7 @@ soak('jobs and watch print values with shared parts one at a time, in a small he
   }
 });
 
-test('the command in the error of a store that failed jobs fill frees it @slow', async (t) => {
+test('when failed jobs fill the store, the command suggested in the error frees the space @slow', async (t) => {
   const dataDir = directoryOf(t);
   const options = { dataDir, size: 1, threads: 0, requestTimeoutMs: 60_000, storeBytesMax: 65_536 };
   {

@@ -1,4 +1,4 @@
-/** The commands for keys on a cluster that a program runs. */
+/** Tests `balsa get`, `set`, `delete`, `keys` and `watch` while an application runs the cluster. */
 import { join } from 'node:path';
 import { warnIfOutcomeUnknown } from '../../../src/cli/commands/store/write-outcome.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
@@ -10,7 +10,7 @@ import { balsa, lineWith, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { closedPlace, newPlace } from './stores.js';
 
-test.serial('get, set, keys, watch and delete work while the program runs', async (t) => {
+test.serial('get, set, keys, watch and delete work while the application is running', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const { revision } = await cluster.set('a', new Map([[1, 2n]]));
@@ -56,20 +56,23 @@ test.serial(
   },
 );
 
-test.serial('a write that fails says so if it may have been done', async (t) => {
-  const { signal } = new AbortController();
-  const said: unknown[] = [];
-  const stderr = createOutput({ write: (text) => said.push(text) }, {});
+test.serial(
+  'a failed write warns that it may have been applied only if its outcome is unknown',
+  async (t) => {
+    const { signal } = new AbortController();
+    const said: unknown[] = [];
+    const stderr = createOutput({ write: (text) => said.push(text) }, {});
 
-  for (const outcome of ['rejected', 'unknown'] as const) {
-    const error = new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome } });
-    await t.throwsAsync(warnIfOutcomeUnknown(Promise.reject(error), { stderr, signal }), {
-      is: error,
-    });
+    for (const outcome of ['rejected', 'unknown'] as const) {
+      const error = new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome } });
+      await t.throwsAsync(warnIfOutcomeUnknown(Promise.reject(error), { stderr, signal }), {
+        is: error,
+      });
 
-    t.is(/may or may not have been applied/.test(said.join('')), outcome === 'unknown');
-  }
-});
+      t.is(/may or may not have been applied/.test(said.join('')), outcome === 'unknown');
+    }
+  },
+);
 
 soak('range bounds narrow the prefix for keys, delete and watch', async (t) => {
   const place = newPlace(t);
@@ -86,55 +89,63 @@ soak('range bounds narrow the prefix for keys, delete and watch', async (t) => {
   t.is(watched, `{"type":"delete","key":"b/1","revision":${revision + 1}}\n`);
 });
 
-soak('status names the records that fill a store, and its advice frees them', async (t) => {
-  const place = newPlace(t, { storeBytesMax: 2 ** 15 });
-  await using cluster = await place.open();
-  const write = (at: number) => cluster.set('key', 1, { once: `${at}` });
-  await Promise.allSettled(Array.from({ length: 400 }, (_, at) => write(at)));
-  const count = await cluster.count(onceRange);
-  await until(() => cluster.status().nodes[0].onceRecords === count);
+soak(
+  'status reports that idempotency records fill the store, and the suggested command deletes them',
+  async (t) => {
+    const place = newPlace(t, { storeBytesMax: 2 ** 15 });
+    await using cluster = await place.open();
+    const write = (at: number) => cluster.set('key', 1, { once: `${at}` });
+    await Promise.allSettled(Array.from({ length: 400 }, (_, at) => write(at)));
+    const count = await cluster.count(onceRange);
+    await until(() => cluster.status().nodes[0].onceRecords === count);
 
-  const { stdout } = await place.run('status');
-  t.regex(stdout, /idempotency records +idempotency bytes/);
-  t.regex(
-    stdout,
-    new RegExp(`Idempotency records .*\\(${count} records\\)\\. "balsa delete --once-records"`),
-  );
-  t.regex((await place.run('set', 'new', 'x'.repeat(500))).stderr, /--once-records/);
-  t.is((await place.run('delete', '--once-records')).stdout, `${count}\n`);
-  t.like(await write(400), { succeeded: true });
-  t.is(await cluster.count(), 1);
-});
+    const { stdout } = await place.run('status');
+    t.regex(stdout, /idempotency records +idempotency bytes/);
+    t.regex(
+      stdout,
+      new RegExp(`Idempotency records .*\\(${count} records\\)\\. "balsa delete --once-records"`),
+    );
+    t.regex((await place.run('set', 'new', 'x'.repeat(500))).stderr, /--once-records/);
+    t.is((await place.run('delete', '--once-records')).stdout, `${count}\n`);
+    t.like(await write(400), { succeeded: true });
+    t.is(await cluster.count(), 1);
+  },
+);
 
-soak('conditions, deadlines, ranges and the past do what their options do', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  const { revision: first } = await cluster.setMany(['a/1', 'a/2', 'b'].map((key) => [key, 'old']));
+soak(
+  "the flags for conditional writes, TTLs, ranges and past revisions work like the API's options",
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const { revision: first } = await cluster.setMany(
+      ['a/1', 'a/2', 'b'].map((key) => [key, 'old']),
+    );
 
-  t.like(await place.run('set', 'b', '1', '--if-absent'), { exitCode: 4, stdout: '' });
-  t.like(await place.run('set', 'b', '1', '--if-revision', '7'), { exitCode: 4, stdout: '' });
-  t.like(await place.run('delete', 'b', '--if-revision', '7'), { exitCode: 4, stdout: '' });
-  t.is((await place.run('set', 'b', '-5', '--if-revision', `${first}`)).stdout, `${first + 1}\n`);
-  t.is((await place.run('get', 'b', '--revision', `${first}`, '--raw')).stdout, 'old');
-  const entry = JSON.parse((await place.run('get', 'b', '--entry')).stdout);
-  t.deepEqual(entry, {
-    key: 'b',
-    value: -5,
-    version: 2,
-    createRevision: first,
-    revision: first + 1,
-  });
-  t.is((await place.run('keys', 'a/', '--reverse', '--limit', '1')).stdout, 'a/2\n');
-  t.is((await place.run('delete', '--prefix', 'a/')).stdout, '2\n');
-  t.like(await place.run('delete', 'a/1'), { exitCode: 0, stdout: '0\n' });
-  await place.run('set', 'c', '1', '--ttl-ms', '1');
-  const watched = await place.run('watch', '--since', `${first + 2}`, '--limit', '2');
-  t.regex(watched.stdout, /^{"type":"set","key":"c".*"value":1}\n{"type":"delete","key":"c"/);
-  await cluster.compact(first + 4);
-  const late = await place.run('watch', '--since', '1');
-  t.is(late.exitCode, 1);
-  t.regex(late.stderr, /RAFT_COMPACTED/);
-});
+    t.like(await place.run('set', 'b', '1', '--if-absent'), { exitCode: 4, stdout: '' });
+    t.like(await place.run('set', 'b', '1', '--if-revision', '7'), { exitCode: 4, stdout: '' });
+    t.like(await place.run('delete', 'b', '--if-revision', '7'), { exitCode: 4, stdout: '' });
+    t.is((await place.run('set', 'b', '-5', '--if-revision', `${first}`)).stdout, `${first + 1}\n`);
+    t.is((await place.run('get', 'b', '--revision', `${first}`, '--raw')).stdout, 'old');
+    const entry = JSON.parse((await place.run('get', 'b', '--entry')).stdout);
+    t.deepEqual(entry, {
+      key: 'b',
+      value: -5,
+      version: 2,
+      createRevision: first,
+      revision: first + 1,
+    });
+    t.is((await place.run('keys', 'a/', '--reverse', '--limit', '1')).stdout, 'a/2\n');
+    t.is((await place.run('delete', '--prefix', 'a/')).stdout, '2\n');
+    t.like(await place.run('delete', 'a/1'), { exitCode: 0, stdout: '0\n' });
+    await place.run('set', 'c', '1', '--ttl-ms', '1');
+    const watched = await place.run('watch', '--since', `${first + 2}`, '--limit', '2');
+    t.regex(watched.stdout, /^{"type":"set","key":"c".*"value":1}\n{"type":"delete","key":"c"/);
+    await cluster.compact(first + 4);
+    const late = await place.run('watch', '--since', '1');
+    t.is(late.exitCode, 1);
+    t.regex(late.stderr, /RAFT_COMPACTED/);
+  },
+);
 
 for (const [codec, value, json] of [
   ['json', { a: 1 }, '{"a":1}'],
@@ -155,31 +166,34 @@ for (const [codec, value, json] of [
   });
 }
 
-soak('no key, value or name of a lock reaches a terminal as an escape', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  const text = 'a\u001b]0;x\u0007\u009b2J\u007f\u202e\u2066\r\n';
-  await cluster.set(text, { [text]: text });
-  await cluster.set(Uint8Array.of(0x9b, 0), 'foreign');
-  await using _lock = await cluster.lock(text);
+soak(
+  'terminal escape sequences in keys, values and lock names are neutralized in all output',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const text = 'a\u001b]0;x\u0007\u009b2J\u007f\u202e\u2066\r\n';
+    await cluster.set(text, { [text]: text });
+    await cluster.set(Uint8Array.of(0x9b, 0), 'foreign');
+    await using _lock = await cluster.lock(text);
 
-  const ended = [
-    await place.run('keys'),
-    await place.run('get', text, '--entry'),
-    await place.run('get', `${text}?`),
-    await place.run('set', text, '1', '--if-absent'),
-    await place.run('set', 'a', `[${text}`),
-    await place.run('watch', '--since', '1', '--limit', '2'),
-    await place.run('lock', text, '--wait-ms', '1', '--', 'true'),
-  ];
+    const ended = [
+      await place.run('keys'),
+      await place.run('get', text, '--entry'),
+      await place.run('get', `${text}?`),
+      await place.run('set', text, '1', '--if-absent'),
+      await place.run('set', 'a', `[${text}`),
+      await place.run('watch', '--since', '1', '--limit', '2'),
+      await place.run('lock', text, '--wait-ms', '1', '--', 'true'),
+    ];
 
-  for (const { stdout, stderr } of ended) {
-    t.regex(stdout + stderr, /\\u001b/);
-    t.regex(stdout + stderr, /^[\n -~]*$/);
-  }
-  const [, foreign = ''] = ended[0]?.stdout.split('\n') ?? [];
-  t.is((await place.run('get', '--quoted', foreign)).stdout, '"foreign"\n');
-});
+    for (const { stdout, stderr } of ended) {
+      t.regex(stdout + stderr, /\\u001b/);
+      t.regex(stdout + stderr, /^[\n -~]*$/);
+    }
+    const [, foreign = ''] = ended[0]?.stdout.split('\n') ?? [];
+    t.is((await place.run('get', '--quoted', foreign)).stdout, '"foreign"\n');
+  },
+);
 
 soak('keys lists many keys, and exits cleanly when the reader closes the pipe', async (t) => {
   const place = newPlace(t);
@@ -203,7 +217,7 @@ for (const [what, options] of [
   ['', {}],
   [' with a custom machine', { stateMachine: pileMachine }],
 ] as const) {
-  soak(`a watch lets its program${what} start and stop, and misses nothing`, async (t) => {
+  soak(`a watch misses no change while an application${what} starts and stops`, async (t) => {
     const place = await closedPlace(t, async () => {}, options);
     const watching = start(place.words('watch', '--limit', '4'));
     await lineWith(watching, 'Watching for changes', 'stderr');
@@ -223,7 +237,7 @@ for (const [what, options] of [
 }
 
 soak(
-  'migrate copies one revision of a running cluster, with every acknowledged write',
+  'migrate copies a consistent revision of a cluster under load, with every acknowledged write',
   async (t) => {
     const place = newPlace(t, { codec: 'json', historyBytes: 0 });
     const to = join(directoryOf(t), 'copy');
@@ -234,7 +248,7 @@ soak(
     const write = async (): Promise<void> => {
       await cluster.setMany(['a', 'z'].map((key) => [key, written + 1]));
       written += 1;
-      // Without a hold, the history is gone after a few of these. A hold keeps 256 MiB.
+      // These writes discard old revisions, unless the copy retains them (up to 256 MiB).
       if (written < 400) await cluster.set('m0', 'x'.repeat(400_000));
     };
     await write();

@@ -1,4 +1,4 @@
-/** Directories for the tests of the commands, and the commands on them. */
+/** Creates data directories for the CLI tests, and runs commands on them. */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
@@ -6,16 +6,16 @@ import { directoryOf } from '../../support/directory.js';
 import type { Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
-/** A loaded machine must not end a call. */
+/** A timeout flag that is generous even on a busy machine. */
 export const patient: readonly string[] = ['--timeout-ms', '60000'];
 
 export interface Place {
   readonly dataDir: string;
-  /** The words of a command on this directory. */
+  /** Returns the arguments for a command on this directory. */
   words(name: string, ...rest: string[]): string[];
   /** Runs such a command in this process. */
   run(name: string, ...rest: string[]): Promise<Ended>;
-  /** Starts the program of the directory. */
+  /** Opens the cluster in this directory, as the application would. */
   open(): Promise<Cluster>;
 }
 
@@ -31,7 +31,7 @@ export function placeAt(dataDir: string, options: ClusterOptions = {}): Place {
   };
 }
 
-/** Its directory does not exist yet. */
+/** Returns a place whose data directory does not exist yet. */
 export function newPlace(t: ExecutionContext, options: ClusterOptions = {}): Place {
   return placeAt(join(directoryOf(t), 'data'), { size: 1, ...options });
 }

@@ -1,4 +1,4 @@
-/** What `balsa get` prints for a value, and what `balsa set` stores for a word. */
+/** Tests how `balsa get` prints a value, and how `balsa set` parses its argument into a value. */
 import test from 'ava';
 import fc from 'fast-check';
 import { type CodecName, codecs } from '../../../src/api/codec.js';
@@ -26,7 +26,7 @@ const anyText = fc.string({
   ),
 });
 
-test('get prints a value that JSON can hold as that JSON', (t) => {
+test('get prints a JSON-compatible value as plain JSON without control characters', (t) => {
   const check = fc.property(fc.jsonValue(), anyText, (json, text) => {
     const value = { [text]: [json, text], $ref: json };
     t.deepEqual(JSON.parse(printed(value)), value);
@@ -36,7 +36,7 @@ test('get prints a value that JSON can hold as that JSON', (t) => {
   fc.assert(check, { seed: 1 });
 });
 
-soak('set stores again what get has printed', (t) => {
+soak('passing the output of get to set stores the same value', (t) => {
   const kinds = { withBigInt: true, withDate: true, withMap: true, withSet: true };
   const key = fc.oneof(fc.constantFrom('$balsa', 'value', '__proto__'), anyText);
   const anything = fc.anything({ ...kinds, withTypedArray: true, withBoxedValues: true, key });
@@ -48,7 +48,7 @@ soak('set stores again what get has printed', (t) => {
   fc.assert(check, { seed: 1, numRuns: 300 });
 });
 
-test('get marks what JSON cannot hold', (t) => {
+test('get prints values that JSON cannot represent, such as BigInt, Date and Map, with a $balsa tag', (t) => {
   const cycle: Record<string, unknown> = {};
   cycle['list'] = [cycle];
   const shared = { a: 1 };
@@ -91,7 +91,7 @@ test("get prints another program's JSON on one line without losing digits", (t) 
   t.is(jsonOfStored(Buffer.from('hi')), '{"$balsa":"Uint8Array","value":"aGk="}');
 });
 
-test('set takes JSON as JSON, and other words as text', (t) => {
+test('set parses valid JSON as JSON, and stores any other argument as a string', (t) => {
   const cases: [string, unknown, Partial<ValueInput>?][] = [
     ['42', 42],
     ['"42"', '42'],
@@ -132,7 +132,7 @@ test('set rejects an argument that would be stored as a different value', (t) =>
   t.throws(() => stored('a', { form: 'bytes' }, 'json'), { message: /'json' codec/ });
 });
 
-test('with the bytes codec, set stores the output of get only if a flag says how', (t) => {
+test('with the bytes codec, set accepts the output of get only with --json or --text', (t) => {
   const word = jsonOfStored(Buffer.from('hi'), 'bytes');
 
   t.throws(() => stored(word, {}, 'bytes'), { code: 'RAFT_INVALID_OPTION', message: /--json/ });

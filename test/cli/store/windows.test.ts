@@ -1,4 +1,7 @@
-/** `balsa lock` and Ctrl-C on Windows, with scripts in the place of its programs. */
+/**
+ * Tests the Windows code paths of `balsa lock` and Ctrl-C, with scripts in place of system
+ * programs.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -40,34 +43,40 @@ function withPrograms(t: ExecutionContext): string {
   return second;
 }
 
-test.serial('a script is found as cmd.exe finds it, and a program gets no shell', (t) => {
-  const folder = withPrograms(t);
+test.serial(
+  'a batch file is found on PATH as cmd.exe would find it, and an .exe runs without a shell',
+  (t) => {
+    const folder = withPrograms(t);
 
-  t.is(windowsCommand('npm', ['test']).args.at(-1), `""${folder}/npm.cmd" test"`);
-  t.regex(windowsCommand('both', []).args.at(-1) ?? '', /first.both\.bat/);
-  t.like(windowsCommand('node', ['a\n&']), { file: `${folder}/node.exe`, args: ['a\n&'] });
-  t.like(windowsCommand('missing.cmd', []), { file: 'missing.cmd' });
-});
+    t.is(windowsCommand('npm', ['test']).args.at(-1), `""${folder}/npm.cmd" test"`);
+    t.regex(windowsCommand('both', []).args.at(-1) ?? '', /first.both\.bat/);
+    t.like(windowsCommand('node', ['a\n&']), { file: `${folder}/node.exe`, args: ['a\n&'] });
+    t.like(windowsCommand('missing.cmd', []), { file: 'missing.cmd' });
+  },
+);
 
-test.serial('no word for a script becomes syntax of cmd.exe', (t) => {
-  const folder = withPrograms(t);
-  const words = {
-    '': '""',
-    'a&b|c>d^(e)': '"a&b|c>d^(e)"',
-    'a=b,c;d': '"a=b,c;d"',
-    '" & echo "': '""" & echo """',
-    'C:\\a b\\': '"C:\\a b\\\\"',
-    'a\\"b': '"a\\\\""b"',
-  };
+test.serial(
+  'arguments to a batch file are quoted for cmd.exe, or rejected if they cannot be quoted safely',
+  (t) => {
+    const folder = withPrograms(t);
+    const words = {
+      '': '""',
+      'a&b|c>d^(e)': '"a&b|c>d^(e)"',
+      'a=b,c;d': '"a=b,c;d"',
+      '" & echo "': '""" & echo """',
+      'C:\\a b\\': '"C:\\a b\\\\"',
+      'a\\"b': '"a\\\\""b"',
+    };
 
-  const { args } = windowsCommand('npm', Object.keys(words));
+    const { args } = windowsCommand('npm', Object.keys(words));
 
-  const line = `""${folder}/npm.cmd" ${Object.values(words).join(' ')}"`;
-  t.deepEqual(args, ['/d', '/v:off', '/s', '/c', line]);
-  for (const word of ['a\necho b', '%PATH%']) {
-    t.throws(() => windowsCommand('npm', [word]), { code: 'RAFT_INVALID_OPTION' });
-  }
-});
+    const line = `""${folder}/npm.cmd" ${Object.values(words).join(' ')}"`;
+    t.deepEqual(args, ['/d', '/v:off', '/s', '/c', line]);
+    for (const word of ['a\necho b', '%PATH%']) {
+      t.throws(() => windowsCommand('npm', [word]), { code: 'RAFT_INVALID_OPTION' });
+    }
+  },
+);
 
 const onLinux = needing(process.platform === 'linux');
 
@@ -105,7 +114,7 @@ onLinux(
   },
 );
 
-onLinux('without a process table, taskkill terminates the process tree', async (t) => {
+onLinux('if the processes cannot be listed, taskkill terminates the process tree', async (t) => {
   const root = directoryOf(t);
   write(join(root, 'System32/taskkill.exe'), `#!/bin/sh\necho "$@" >'${root}/words'`);
   setVariables(t, { SystemRoot: root });
@@ -118,7 +127,7 @@ onLinux('without a process table, taskkill terminates the process tree', async (
   t.regex(readFileSync(join(root, 'words'), 'utf8'), /^\/pid \d+ \/t \/f\n$/);
 });
 
-test.serial('without signals, the key Ctrl-C still reaches the handlers', (t) => {
+test.serial('on a platform without signals, Ctrl-C still runs the SIGINT listeners', (t) => {
   pretend(t, { hasSignals: false });
   const received: string[] = [];
   process.once('SIGINT', (name) => received.push(name));

@@ -1,4 +1,8 @@
-/** A command replays a log without the results of its machines, and must find the same keys. */
+/**
+ * Tests that a CLI command, which replays the log without the application's custom state machine,
+ * arrives at the same keys. This is hard when large state machine results made a node defer the
+ * rest of a batch, because the CLI cannot compute those results.
+ */
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import test from 'ava';
@@ -7,7 +11,10 @@ import { closedPlace, newPlace } from './stores.js';
 const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
 const index = new URL('../../../src/index.js', import.meta.url);
 
-/** The program is killed at its end, or within a command of its machine. It saves no snapshot. */
+/**
+ * Runs a program that is killed at its end or during a state machine command, without saving a
+ * snapshot.
+ */
 function killedPlace(t, program: string, { killAt = 0, ...options }) {
   const place = newPlace(t, { ...options, stateMachine });
   const machine = `
@@ -34,7 +41,7 @@ function killedPlace(t, program: string, { killAt = 0, ...options }) {
     timeout: 60_000,
   });
   t.is(signal, 'SIGKILL', `${stderr}`);
-  // The tests go on with other code, which an endless snapshot cannot be compared with.
+  // The tests continue with the real state machine, which would not match these receipts.
   for (const id of ['n1', 'n2', 'n3']) {
     rmSync(`${place.dataDir}/${id}/machines.receipts`, { force: true });
   }
@@ -45,20 +52,23 @@ const burst = `await Promise.all(Array.from({ length: 30 }, (_, at) =>
   [cluster.submit(500_000, at % 9 ? {} : { once: 'k' + at }), cluster.increment('sum')]).flat())`;
 
 for (const size of [1, 3]) {
-  test.serial(`writes that results have deferred count once after a kill (${size})`, async (t) => {
-    const program = `${burst};
+  test.serial(
+    `after a kill, the CLI applies writes that were deferred by large results exactly once (size ${size})`,
+    async (t) => {
+      const program = `${burst};
       await cluster.transaction(async (tx) => tx.set('sum', 10 * (await tx.get('sum'))))`;
-    const place = killedPlace(t, program, { size });
+      const place = killedPlace(t, program, { size });
 
-    t.like(await place.run('get', 'sum'), { stdout: '300\n', stderr: '' });
-    const { stdout } = await place.run('set', 'a', '1');
+      t.like(await place.run('get', 'sum'), { stdout: '300\n', stderr: '' });
+      const { stdout } = await place.run('set', 'a', '1');
 
-    await using cluster = await place.open();
-    t.is((await cluster.set('b', 1)).revision, Number(stdout) + 1);
-  });
+      await using cluster = await place.open();
+      t.is((await cluster.set('b', 1)).revision, Number(stdout) + 1);
+    },
+  );
 
   test.serial(
-    `a store killed during a burst is rejected until the application has run (${size})`,
+    `after a kill during a burst, the CLI fails with RAFT_WRONG_MACHINE until the application has run (size ${size})`,
     async (t) => {
       const place = killedPlace(t, burst, { size, killAt: 12 });
 
@@ -80,7 +90,7 @@ for (const size of [1, 3]) {
 }
 
 test.serial(
-  'the application keeps what a command wrote to a store that holds recorded results',
+  'a CLI write to a store with large recorded state machine results is still there when the application opens it',
   async (t) => {
     const options = { stateMachine, storeBytesMax: 2 ** 18 };
     const place = await closedPlace(

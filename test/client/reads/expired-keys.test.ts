@@ -1,4 +1,8 @@
-/** A key whose time is over is absent for every call, and only calls that touch it wait. */
+/**
+ * Tests that a key whose TTL has expired is absent for every call, even before the leader has
+ * deleted it, and that only calls that touch the key wait for the delete. `reader` reads from
+ * shared memory where it can, while `writer` always sends a message.
+ */
 import test from 'ava';
 import type { ReadOptions } from '../../../src/api/store.js';
 import type { Client } from '../../../src/client/client.js';
@@ -9,7 +13,7 @@ import { Simulated, usualOptions } from '../simulated.js';
 const ttlMs = 203;
 /** Deadlines are rounded up to whole ms. */
 const overMs = ttlMs + 1;
-/** With such long ticks, the leader does not delete the key of its own accord during a test. */
+/** With such long ticks, the leader's periodic expiry does not run during a test. */
 const slow = { tickMs: 500, heartbeatTicks: 1, electionTicksMin: 8, electionTicksMax: 12 };
 
 /** Gives `k` its TTL, early in a tick. */
@@ -53,7 +57,7 @@ const others: Record<string, Finds> = {
   persist: (store) => store.persist('k'),
 };
 
-test('every call finds a key until its time is over, and none afterwards @slow', async (t) => {
+test('every kind of read and write finds a key just before its TTL expires, and none finds it afterwards @slow', async (t) => {
   using cluster = await written();
 
   for (const [name, finds] of Object.entries({ ...reads, ...others })) {
@@ -69,7 +73,7 @@ test('every call finds a key until its time is over, and none afterwards @slow',
   }
 });
 
-test('no node and no lease read shows a key whose time is over @slow', async (t) => {
+test('neither a read pinned to a node nor a lease read returns an expired key @slow', async (t) => {
   for (const options of [{ node: 'n1' }, { node: 'n2' }, { consistency: 'lease' }] as const) {
     using cluster = await written();
 
@@ -80,7 +84,7 @@ test('no node and no lease read shows a key whose time is over @slow', async (t)
   }
 });
 
-test('ttl is at most ttlMs, and never 0', async (t) => {
+test('ttl() starts at no more than ttlMs, and goes from 1 to undefined without returning 0', async (t) => {
   using cluster = await written();
   const seen = [await cluster.run(cluster.reader.ttl('k'))];
 
@@ -91,7 +95,7 @@ test('ttl is at most ttlMs, and never 0', async (t) => {
   t.deepEqual(seen.slice(-2), [1, undefined]);
 });
 
-test('a later page of a range shows no key whose time was over at the call', async (t) => {
+test('a later page of a scan omits a key that had expired when the scan began', async (t) => {
   using cluster = await written();
   await cluster.run(
     cluster.writer.setMany(Array.from({ length: 1_001 }, (_, at) => [`b${at}`, 1])),
@@ -103,7 +107,7 @@ test('a later page of a range shows no key whose time was over at the call', asy
   t.is((await cluster.run(listOf(keys))).at(-1), 'b999');
 });
 
-test('a read that waits for the event loop shows no key whose time is over @slow', async (t) => {
+test('a read that yields to the event loop partway does not return an expired key @slow', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   const keys = [...Array(7_000).fill('a'), 'k'];
@@ -117,7 +121,7 @@ test('a read that waits for the event loop shows no key whose time is over @slow
   }
 });
 
-test('a record of once counts until its time is over', async (t) => {
+test('an idempotency key suppresses a duplicate write only until its ttlMs expires', async (t) => {
   for (const afterMs of [ttlMs - 2, overMs]) {
     using cluster = await written();
     const add = (): Promise<number> =>
@@ -130,7 +134,7 @@ test('a record of once counts until its time is over', async (t) => {
   }
 });
 
-test('a key does not come back if a write extends it just before its deadline', async (t) => {
+test('a key never appears expired if a write that extends its TTL is still replicating at the deadline', async (t) => {
   using cluster = await written();
   await cluster.pass(ttlMs - 10);
   cluster.link({ between: { from: 'nodes', to: 'nodes' }, delayMs: 30 });
@@ -142,7 +146,7 @@ test('a key does not come back if a write extends it just before its deadline', 
   await cluster.run(extended);
 });
 
-test('a transaction keeps a key that expires while it runs', async (t) => {
+test('a transaction still sees a key that expires while it runs', async (t) => {
   for (const way of ['reader', 'writer'] as const) {
     using cluster = await written();
 
@@ -178,7 +182,7 @@ test('only a read that touches an expired key waits for its delete', async (t) =
   t.throws(() => reader.peek('k'), { code: 'RAFT_TRY_GET' });
 });
 
-test('a node that is cut off gives up a read that waits for a delete', async (t) => {
+test("an isolated node times out a read that waits for an expired key's delete, and keeps no pending state", async (t) => {
   using cluster = new Simulated();
   await cluster.run(cluster.writer.set('k', 1, { ttlMs: 120 }));
   await cluster.pass(100);
@@ -193,7 +197,7 @@ test('a node that is cut off gives up a read that waits for a delete', async (t)
   t.deepEqual(pending, [0, 0, 0]);
 });
 
-test('a store whose log stays full can still be read @slow', async (t) => {
+test('if the log stays too full to delete an expired key, reads time out at first and then return the key @slow', async (t) => {
   using cluster = new Simulated();
   await cluster.run(cluster.writer.set('k', 1, { ttlMs: 20 }));
   const { storage } = cluster.nodes.find(({ id }) => id === cluster.leaderId) as SimNode;

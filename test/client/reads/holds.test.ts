@@ -1,4 +1,7 @@
-/** Scans and transactions keep the history that they need, at all nodes and for no longer. */
+/**
+ * Tests that every node keeps old revisions while a scan or transaction needs them, and frees them
+ * afterwards.
+ */
 import test from 'ava';
 import { kibi, mebi, Simulated } from '../simulated.js';
 
@@ -18,7 +21,7 @@ async function countOld(entries: AsyncIterable<{ readonly value: unknown }>): Pr
   return count;
 }
 
-test('a scan goes on at its revision when another node leads', async (t) => {
+test('a scan continues at its original revision after the leader crashes', async (t) => {
   using cluster = await filled();
   const scan = cluster.reader.entries({ prefix: 'job/' });
   await cluster.run(scan.next());
@@ -30,14 +33,14 @@ test('a scan goes on at its revision when another node leads', async (t) => {
   t.is(await cluster.run(countOld(scan)), 1_099);
 });
 
-test('a scan goes on when all nodes restart', async (t) => {
+test('a scan continues at its original revision after all nodes restart', async (t) => {
   using cluster = await filled();
   const scan = cluster.reader.entries({ prefix: 'job/' });
   await cluster.run(scan.next());
 
   await cluster.run(cluster.writer.delete({ prefix: 'job/' }));
   await cluster.churn('other', 512 * kibi);
-  // The nodes apply their logs before the client can say what it needs.
+  // The nodes replay their logs before the client can tell them which revision it needs.
   cluster.clients[0]?.stall();
   cluster.restart(['n1', 'n2', 'n3']);
   await cluster.churn('other', 128 * kibi);
@@ -48,7 +51,7 @@ test('a scan goes on when all nodes restart', async (t) => {
   t.deepEqual(cluster.rows, [0, 0, 0]);
 });
 
-test('a scan that lags beyond the limit holds nothing more, and spoils no other', async (t) => {
+test('a scan that falls too far behind fails with RAFT_COMPACTED, while a newer scan completes', async (t) => {
   using cluster = await filled();
   const late = cluster.reader.entries({ prefix: 'job/' });
   await cluster.run(late.next());
@@ -64,8 +67,8 @@ test('a scan that lags beyond the limit holds nothing more, and spoils no other'
   await t.throwsAsync(cluster.run(countOld(late)), { code: 'RAFT_COMPACTED' });
 });
 
-for (const end of ['return', 'abort', 'the end of its thread'] as const) {
-  test(`the history of a scan is freed by ${end}, without a further write`, async (t) => {
+for (const end of ['return', 'abort', 'the exit of its thread'] as const) {
+  test(`the old revisions kept for a scan are freed by ${end}, without a further write`, async (t) => {
     using cluster = await filled();
     const controller = new AbortController();
     const scan = cluster.reader.keys({ prefix: 'job/' }, { signal: controller.signal });
@@ -99,7 +102,7 @@ test('a watch can begin at the revision of a scan that was read slowly', async (
   t.is((await cluster.run(next)).value.changes[0].value, 'new');
 });
 
-test('a transaction that only reads runs once, whatever is written meanwhile', async (t) => {
+test('a read-only transaction sees one revision despite concurrent writes, and releases it afterwards', async (t) => {
   using cluster = await filled();
   const values = cluster.reader.transaction(async (tx) => {
     const first = await tx.get('job/1');
@@ -113,7 +116,7 @@ test('a transaction that only reads runs once, whatever is written meanwhile', a
   t.is(cluster.reader.counters.readers, 0);
 });
 
-test('a scan that reaches a node without its revision goes on at the leader', async (t) => {
+test('a scan that reaches a follower without its revision continues on the leader', async (t) => {
   using cluster = await filled();
   const scan = cluster.reader.entries({ prefix: 'job/' });
   await cluster.run(scan.next());
@@ -130,7 +133,7 @@ test('a scan that reaches a node without its revision goes on at the leader', as
   t.is(await cluster.run(countOld(scan)), 1_099);
 });
 
-test('a stale scan waits for a node that lags behind its first page', async (t) => {
+test("a stale scan that moves to a lagging node waits until that node has the scan's revision", async (t) => {
   for (const lagging of [0, 1]) {
     using cluster = await filled();
     const { leaderId, reader, writer } = cluster;

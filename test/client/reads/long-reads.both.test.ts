@@ -1,4 +1,7 @@
-/** Reads whose answers are too long for one turn of a node. `writer` reads by message only. */
+/**
+ * Tests reads whose responses are too large for a node to produce in one step, and so arrive in
+ * parts. The client `writer` reads only by message, never from shared memory.
+ */
 import { soak, test } from '../../support/soak.js';
 import { kibi, Simulated } from '../simulated.js';
 
@@ -12,20 +15,23 @@ async function filled(): Promise<Simulated> {
   return cluster;
 }
 
-soak('batched gets are returned a few at a time, each with its value', async (t) => {
-  using cluster = await filled();
-  const reader = cluster.writer;
-  const { attempts } = reader.counters;
-  const options = { timeoutMs: 10_000 };
+soak(
+  'a batch of gets with large values is answered in several responses, and each get has its value',
+  async (t) => {
+    using cluster = await filled();
+    const reader = cluster.writer;
+    const { attempts } = reader.counters;
+    const options = { timeoutMs: 10_000 };
 
-  const values = await cluster.run(
-    Promise.all(['absent', ...keys].map((key) => reader.get(key, options))),
-  );
+    const values = await cluster.run(
+      Promise.all(['absent', ...keys].map((key) => reader.get(key, options))),
+    );
 
-  t.deepEqual(values, [undefined, ...keys.map((key) => textOf(key))]);
-  t.is(reader.counters.attempts - attempts, keys.length / 5);
-  t.like(reader.counters, { pendingCalls: 0, awaited: 0 });
-});
+    t.deepEqual(values, [undefined, ...keys.map((key) => textOf(key))]);
+    t.is(reader.counters.attempts - attempts, keys.length / 5);
+    t.like(reader.counters, { pendingCalls: 0, awaited: 0 });
+  },
+);
 
 soak('the next leader serves the remaining gets of a partly served batch', async (t) => {
   using cluster = await filled();
@@ -40,7 +46,7 @@ soak('the next leader serves the remaining gets of a partly served batch', async
   );
 });
 
-test('getMany reads all parts at one revision, while the keys are written @slow', async (t) => {
+test('a multi-part getMany reads all keys at one revision despite concurrent writes @slow', async (t) => {
   using cluster = await filled();
   const write = async (round: number): Promise<void> => {
     await cluster.writer.setMany([
@@ -62,7 +68,7 @@ test('getMany reads all parts at one revision, while the keys are written @slow'
   t.deepEqual(cluster.rows, [0, 0, 0]);
 });
 
-test('many locks are listed in pages, each once and in order @slow', async (t) => {
+test('locks() fetches 4,500 locks in pages, and returns each once and in order @slow', async (t) => {
   using cluster = new Simulated();
   const { reader } = cluster;
   const names = Array.from({ length: 4_500 }, (_, at) => `lock/${at}`).sort();
@@ -78,7 +84,7 @@ test('many locks are listed in pages, each once and in order @slow', async (t) =
   t.is(reader.counters.attempts - attempts, 3);
 });
 
-test('a thread with many locks finds the one that was broken while it received no messages', async (t) => {
+test('a client with 300 locks detects the one that was broken while it received no messages', async (t) => {
   using cluster = new Simulated();
   const names = Array.from({ length: 300 }, (_, at) => `lock/${at}`);
   const locks = await cluster.run(Promise.all(names.map((name) => cluster.reader.lock(name))));
@@ -97,14 +103,17 @@ test('a thread with many locks finds the one that was broken while it received n
   );
 });
 
-soak('a request that fits still does when its keys are asked for at a revision', async (t) => {
-  using cluster = await filled();
-  const absent = Array.from({ length: 220 }, (_, at) => `${at}`);
+soak(
+  'a getMany near the request size limit still succeeds when its later parts add a revision',
+  async (t) => {
+    using cluster = await filled();
+    const absent = Array.from({ length: 220 }, (_, at) => `${at}`);
 
-  const values = await cluster.run(cluster.writer.getMany([...keys.slice(0, 12), ...absent]));
+    const values = await cluster.run(cluster.writer.getMany([...keys.slice(0, 12), ...absent]));
 
-  t.deepEqual(values, [...keys.slice(0, 12).map(textOf), ...absent.map(() => undefined)]);
-});
+    t.deepEqual(values, [...keys.slice(0, 12).map(textOf), ...absent.map(() => undefined)]);
+  },
+);
 
 soak('getMany completes even if the store is compacted continuously', async (t) => {
   using cluster = await filled();
@@ -121,7 +130,7 @@ soak('getMany completes even if the store is compacted continuously', async (t) 
   t.deepEqual(values, keys.map(textOf));
 });
 
-soak('the time limit of a read in parts is for all of them', async (t) => {
+soak('timeoutMs applies to a multi-part read as a whole, not to each part', async (t) => {
   using cluster = await filled();
   const { writer } = cluster;
   for (let first = 0; first < 6_500; first += 50) {

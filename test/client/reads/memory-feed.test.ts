@@ -1,4 +1,8 @@
-/** Reads of shared memory while nodes come and go. No test but the last lets its thread turn. */
+/**
+ * Tests that direct reads from the nodes' shared memory stay linearizable while nodes are added and
+ * removed. Each node occupies a slot, and publishes there the highest term that it has seen (its
+ * promised term). Only the last test lets the event loop run.
+ */
 import test, { type ExecutionContext } from 'ava';
 import { MemoryFeed } from '../../../src/client/reads/memory-feed.js';
 import { StoreMemories } from '../../../src/cluster/store-memories.js';
@@ -55,19 +59,19 @@ test('after growing from three nodes to five, a deposed leader and a follower ar
   t.is(read(), 'new');
 });
 
-test('a slot that is used again keeps the promise of the node that had it', (t) => {
+test("a reused slot keeps its previous node's promised term, so a deposed leader stays unreadable", (t) => {
   const { stores, join, nodes, read } = threeNodes(t);
   nodes[1].promisedTerm = 2;
   nodes[2].promisedTerm = 2;
 
   stores.vacate(2);
   t.is(read(), 'unreadable');
-  // The new node first hears of the deposed leader, which still counts its slot.
+  // The new node first follows the deposed leader, which still counts this slot as a voter.
   join(2);
   t.is(read(), 'unreadable');
 });
 
-test('a removed node that was ahead of the leader still holds reads back', (t) => {
+test('if a removed node had a newer revision, the leader is unreadable until it has caught up', (t) => {
   const { stores, join, nodes, reader, read } = threeNodes(t);
   writeNew(nodes[2]);
 
@@ -81,7 +85,7 @@ test('a removed node that was ahead of the leader still holds reads back', (t) =
   t.is(read(), 'new');
 });
 
-test('a removed leader is not read, although it never withdrew its term', (t) => {
+test("a removed leader's memory is not read, even though it never stepped down", (t) => {
   const { stores, read } = threeNodes(t);
 
   stores.vacate(0);
@@ -89,7 +93,7 @@ test('a removed leader is not read, although it never withdrew its term', (t) =>
   t.is(read(), 'unreadable');
 });
 
-test('the newest revision counts a node that has come since the last read', (t) => {
+test('newestRevision includes a node that joined since the last read', (t) => {
   const { join, reader } = threeNodes(t);
   const fourth = join(3);
 

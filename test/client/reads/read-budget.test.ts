@@ -1,4 +1,8 @@
-/** Reads from memory wait when their budget is spent. Here it is 6,000 reads, and not a time. */
+/**
+ * Tests the read budget: after a certain amount of reading from shared memory, reads wait for the
+ * next event-loop iteration so that they cannot starve it. In the simulator, the budget is 6,000
+ * reads instead of a length of time.
+ */
 import { inspect } from 'node:util';
 import test from 'ava';
 import type { Store } from '../../../src/api/store.js';
@@ -21,7 +25,7 @@ const reads: Record<string, (store: Store) => Promise<unknown>> = {
 };
 
 for (const [name, read] of Object.entries(reads)) {
-  test(`many loops of ${name} share one budget, and each gets its turn`, async (t) => {
+  test(`40 concurrent loops of ${name} share one budget, and are spread over many event-loop iterations`, async (t) => {
     using cluster = await written();
     const readsAt = new Map<number, number>();
     const loop = async (): Promise<void> => {
@@ -52,7 +56,7 @@ test('a loop of transactions that read and write nothing lets timers run', async
   t.true((await cluster.run(loop())) < 20_000);
 });
 
-test('a read that waits sees the key and the revision of its call, and no message', async (t) => {
+test('a read that waits for the budget uses the key and revision from the time of the call, and sends no message', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   const { attempts } = reader.counters;
@@ -69,7 +73,7 @@ test('a read that waits sees the key and the revision of its call, and no messag
   t.is(reader.counters.attempts, attempts + 1);
 });
 
-test('a read that waits can be aborted', async (t) => {
+test('a read that waits for the budget can be aborted', async (t) => {
   using cluster = await written();
   const controller = new AbortController();
   const before = cluster.reader.getMany(Array(20).fill('large'));

@@ -1,3 +1,7 @@
+/**
+ * Tests reads that the client sends as messages to a fake cluster: routing, multi-part responses,
+ * retries and errors.
+ */
 import test from 'ava';
 import { clientFrame, consistencyCode } from '../../../src/protocol/frames.js';
 import { FakeCluster, type FakeClusterOptions, type Request } from '../fake-cluster.js';
@@ -18,7 +22,7 @@ function consistencyOf({ body }: { body: Buffer }): number {
   return body.readUInt32LE(0);
 }
 
-test('reads say how consistent they want to be, and travel with their like', async (t) => {
+test('each read request carries its consistency level, and only reads with the same level share a batch', async (t) => {
   await using cluster = await ready();
   const { client } = cluster;
 
@@ -41,7 +45,7 @@ test('reads say how consistent they want to be, and travel with their like', asy
   ]);
 });
 
-test('reads go to the believed leader, and to the node that was asked for', async (t) => {
+test('a read goes to the known leader, unless its node option names another node', async (t) => {
   await using cluster = await ready();
 
   const reads = [
@@ -57,7 +61,7 @@ test('reads go to the believed leader, and to the node that was asked for', asyn
   );
 });
 
-test('a read without keys returns the index at which it was served', async (t) => {
+test('readIndex() returns the log index at which the read was served', async (t) => {
   await using cluster = await ready();
   const written = cluster.client.set('k1', 'new');
   await cluster.settle();
@@ -79,7 +83,7 @@ test('a multi-part response is reassembled', async (t) => {
   t.deepEqual(await reads, ['abc'.repeat(1_000), 7]);
 });
 
-test('parts may come twice and in any order; parts of another attempt do not mix in', async (t) => {
+test('response parts may arrive twice and out of order, and parts of an earlier attempt are ignored', async (t) => {
   await using cluster = await ready({ fragmentBytesMax: 64 });
   void cluster.client.set('text', 'abc'.repeat(100));
   await cluster.settle();
@@ -109,7 +113,7 @@ test('parts may come twice and in any order; parts of another attempt do not mix
   t.is(read.value, 'xyz'.repeat(100));
 });
 
-test('a part that is missing makes the client ask again', async (t) => {
+test('the client retries a read if a part of its response never arrives', async (t) => {
   await using cluster = await ready({ fragmentBytesMax: 64 });
   void cluster.client.set('text', 'abc'.repeat(100));
   await cluster.settle();
@@ -131,7 +135,7 @@ test('a part that is missing makes the client ask again', async (t) => {
   return undefined;
 });
 
-test('a read that was aborted by a change of leader is asked again', async (t) => {
+test('a read that a leader change aborts is retried', async (t) => {
   await using cluster = await ready();
   let refusals = 3;
   cluster.reaction = () => (refusals-- > 0 ? { refuse: 'read-aborted', leader: 'n2' } : 'answer');
@@ -142,7 +146,7 @@ test('a read that was aborted by a change of leader is asked again', async (t) =
   t.is(read.value, 3);
 });
 
-test('a read that fails had no effect, whatever became of it', async (t) => {
+test("a read that times out has the outcome 'rejected', even if a node served it", async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => 'lose-answer';
 

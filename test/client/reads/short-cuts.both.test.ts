@@ -1,4 +1,7 @@
-/** Reads that shared memory spares a message, or a round of heartbeats. */
+/**
+ * Tests the in-process read optimizations, in which shared memory replaces a message to the leader
+ * or the heartbeats of ReadIndex. The client `reader` uses them, while `writer` does not.
+ */
 import { getEventListeners } from 'node:events';
 import type { ReadOptions } from '../../../src/api/store.js';
 import { listOf } from '../../../src/lab/sim/programs/program.js';
@@ -26,7 +29,7 @@ function followersOf({ nodes, leaderId }: Simulated): string[] {
   return nodes.map(({ id }) => id).filter((id) => id !== leaderId);
 }
 
-test('no option but `node` makes a read of single keys send a message', async (t) => {
+test('get, entry and getMany send no message, unless the node option is set', async (t) => {
   using cluster = await written();
   const { reader, leaderId } = cluster;
   const { signal } = new AbortController();
@@ -70,22 +73,25 @@ test('a signal aborts a shared-memory read, even if it fires right after the cal
   }
 });
 
-soak('a list that would hold up its thread for long is read in several turns', async (t) => {
-  using cluster = await written();
-  const { reader, writer } = cluster;
-  await cluster.run(writer.set('large', new Uint8Array(mebi / 4)));
+soak(
+  'a long getMany is spread over several event-loop iterations, and still sends no message',
+  async (t) => {
+    using cluster = await written();
+    const { reader, writer } = cluster;
+    await cluster.run(writer.set('large', new Uint8Array(mebi / 4)));
 
-  for (const keys of [Array(9_000).fill('a'), Array(24).fill('large')]) {
-    const beganMs = cluster.time.nowMs();
-    const [values, requests] = await sent(cluster, () => reader.getMany(keys));
+    for (const keys of [Array(9_000).fill('a'), Array(24).fill('large')]) {
+      const beganMs = cluster.time.nowMs();
+      const [values, requests] = await sent(cluster, () => reader.getMany(keys));
 
-    t.deepEqual(values, Array(keys.length).fill(reader.peek(keys[0])));
-    t.is(requests, 0);
-    t.true(cluster.time.nowMs() > beganMs);
-  }
-});
+      t.deepEqual(values, Array(keys.length).fill(reader.peek(keys[0])));
+      t.is(requests, 0);
+      t.true(cluster.time.nowMs() > beganMs);
+    }
+  },
+);
 
-test('a loop of `getMany` lets a write of its thread happen', async (t) => {
+test('a polling loop of getMany does not starve a write from the same thread', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   const poll = async (): Promise<boolean> => {
@@ -99,7 +105,7 @@ test('a loop of `getMany` lets a write of its thread happen', async (t) => {
   t.true(await cluster.run(poll()));
 });
 
-test('a range needs no heartbeats if shared memory proves the present', async (t) => {
+test('a range read needs no heartbeats if shared memory proves that the leader is current', async (t) => {
   using cluster = await written(
     {},
     { checkQuorum: false, electionTicksMin: 200, electionTicksMax: 400 },
@@ -115,7 +121,7 @@ test('a range needs no heartbeats if shared memory proves the present', async (t
   await t.throwsAsync(cluster.run(writer.count({}, options)), { code: 'RAFT_TIMEOUT' });
 });
 
-test('a range is not taken from a leader that was replaced', async (t) => {
+test('a range read is not served by a deposed leader that the client still believes in', async (t) => {
   using cluster = await written({}, { checkQuorum: false });
   const { reader, writer, leaderId } = cluster;
   const [other = '', third = ''] = followersOf(cluster);
@@ -133,7 +139,7 @@ test('a range is not taken from a leader that was replaced', async (t) => {
   t.is(await cluster.run(count), 3);
 });
 
-test('no read shows a key that is overdue because no majority can delete it', async (t) => {
+test('a read of an expired key times out if no majority can delete it, while other keys stay readable', async (t) => {
   using cluster = await written({}, { checkQuorum: false });
   const { reader, writer } = cluster;
   const options = { timeoutMs: 50 };
@@ -154,7 +160,7 @@ test('no read shows a key that is overdue because no majority can delete it', as
   t.is(await cluster.run(reader.get('brief', { ...options, revision })), 1);
 });
 
-test('a read with a time limit fails while most nodes are down', async (t) => {
+test('reads fail with RAFT_TIMEOUT while a majority of the nodes is down', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   const options = { timeoutMs: 50 };
@@ -170,7 +176,7 @@ test('a read with a time limit fails while most nodes are down', async (t) => {
   }
 });
 
-test('code that outlives its transaction may begin another one while a third runs', async (t) => {
+test('the callback of a timed-out transaction may start a new one while another transaction is running', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   let goOn = (): void => {};

@@ -1,9 +1,9 @@
-/** Where a watch goes on after its node has died. */
+/** Tests that a watch moves to a node that is up to date after its own node has crashed. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { simulate } from '../../../src/lab/test/simulate.js';
 
-test('a watch leaves a node that is cut off when the leader comes back @slow', async (t) => {
+test('a watch that failed over to an isolated node still receives changes after the leader restarts @slow', async (t) => {
   await simulate({ seeds: 4, faults: 'none', shrink: false }, async ({ cluster, run }) => {
     await using changes = cluster.watch({ prefix: '' });
     for (const lost of cluster.nodes) {

@@ -1,4 +1,7 @@
-/** What a watch survives, what it costs, and what it leaves behind. */
+/**
+ * Tests that watches survive crashes and network faults, that a slow watch cannot retain unlimited
+ * history (old revisions), and that a finished watch leaves no state behind.
+ */
 import type { RevisionChanges } from '../../../src/api/store.js';
 import { soak, test } from '../../support/soak.js';
 import { kibi, mebi, Simulated } from '../simulated.js';
@@ -15,56 +18,65 @@ async function valuesOf(watch: AsyncIterator<RevisionChanges>, count: number): P
   return values;
 }
 
-soak('a watch that keeps reading gets a burst that is longer than the history', async (t) => {
-  using cluster = new Simulated({ historyBytes: 64 * kibi });
-  const values = valuesOf(cluster.reader.watch({ prefix: 'item/' }), 12);
+soak(
+  'a watch that is being read receives all of a burst that is larger than historyBytes',
+  async (t) => {
+    using cluster = new Simulated({ historyBytes: 64 * kibi });
+    const values = valuesOf(cluster.reader.watch({ prefix: 'item/' }), 12);
 
-  const sets = range(12).map((at) => cluster.writer.set(`item/${at}`, 'v'.repeat(300_000)));
-  await cluster.run(Promise.all(sets));
+    const sets = range(12).map((at) => cluster.writer.set(`item/${at}`, 'v'.repeat(300_000)));
+    await cluster.run(Promise.all(sets));
 
-  t.is((await cluster.run(values)).length, 12);
-});
+    t.is((await cluster.run(values)).length, 12);
+  },
+);
 
-soak('a watch that is not read outlives any writes to other keys, and all leaders', async (t) => {
-  using cluster = new Simulated(short);
-  const watch = cluster.reader.watch('config');
+soak(
+  'an unread watch misses nothing despite heavy writes to other keys and restarts of all nodes',
+  async (t) => {
+    using cluster = new Simulated(short);
+    const watch = cluster.reader.watch('config');
 
-  await cluster.run(cluster.writer.set('config', 1));
-  for (const ids of [[cluster.leaderId], ['n1', 'n2', 'n3']]) {
-    await cluster.churn('other', 2 * mebi);
-    cluster.restart(ids);
-  }
-  await cluster.run(cluster.writer.set('config', 2));
+    await cluster.run(cluster.writer.set('config', 1));
+    for (const ids of [[cluster.leaderId], ['n1', 'n2', 'n3']]) {
+      await cluster.churn('other', 2 * mebi);
+      cluster.restart(ids);
+    }
+    await cluster.run(cluster.writer.set('config', 2));
 
-  t.deepEqual(await cluster.run(valuesOf(watch, 2)), [1, 2]);
-});
+    t.deepEqual(await cluster.run(valuesOf(watch, 2)), [1, 2]);
+  },
+);
 
 for (const next of ['the same node', 'another node']) {
-  soak(`a blocked thread loses only its busy watch, if ${next} leads afterwards`, async (t) => {
-    using cluster = new Simulated(short);
-    await cluster.run(cluster.writer.set('start', 1));
-    const { leaderId } = cluster;
-    const [quiet, busy] = [cluster.reader.watch('quiet'), cluster.reader.watch('busy')];
-    await cluster.pass(100);
+  soak(
+    `in a blocked thread, only the watch on a busy key fails with RAFT_COMPACTED, if ${next} leads afterwards`,
+    async (t) => {
+      using cluster = new Simulated(short);
+      await cluster.run(cluster.writer.set('start', 1));
+      const { leaderId } = cluster;
+      const [quiet, busy] = [cluster.reader.watch('quiet'), cluster.reader.watch('busy')];
+      await cluster.pass(100);
 
-    cluster.clients[0]?.stall();
-    await cluster.churn('busy', 4 * mebi);
-    cluster.restart([leaderId]);
-    await cluster.churn('busy', 2 * mebi);
-    const heir = next === 'the same node' ? leaderId : leaderId === 'n1' ? 'n2' : 'n1';
-    cluster.transferLeadership(heir);
-    await cluster.pass(1_000);
-    await cluster.run(cluster.writer.set('quiet', 1));
-    t.true(cluster.historyBytes < mebi);
-    t.is(cluster.leaderId, heir);
-    cluster.clients[0]?.resume();
+      cluster.clients[0]?.stall();
+      await cluster.churn('busy', 4 * mebi);
+      cluster.restart([leaderId]);
+      await cluster.churn('busy', 2 * mebi);
+      const heir = next === 'the same node' ? leaderId : leaderId === 'n1' ? 'n2' : 'n1';
+      cluster.transferLeadership(heir);
+      await cluster.pass(1_000);
+      await cluster.run(cluster.writer.set('quiet', 1));
+      t.true(cluster.historyBytes < mebi);
+      t.is(cluster.leaderId, heir);
+      cluster.clients[0]?.resume();
 
-    t.deepEqual(await cluster.run(valuesOf(quiet, 1)), [1]);
-    await t.throwsAsync(cluster.run(valuesOf(busy, 1_000)), { code: 'RAFT_COMPACTED' });
-  });
+      t.deepEqual(await cluster.run(valuesOf(quiet, 1)), [1]);
+      await t.throwsAsync(cluster.run(valuesOf(busy, 1_000)), { code: 'RAFT_COMPACTED' });
+    },
+  );
 }
 
-test('only the watch that lags beyond the limit is terminated @slow', async (t) => {
+test('a watch that lags beyond historyBytesMax fails with RAFT_COMPACTED, while other watches continue @slow', async (t) => {
   using cluster = new Simulated(short);
   const [unread, rare] = [cluster.reader.watch('busy'), cluster.reader.watch('rare')];
   const values = valuesOf(cluster.reader.watch('busy'), 64);
@@ -78,47 +90,55 @@ test('only the watch that lags beyond the limit is terminated @slow', async (t) 
   t.true((await unread.next()).done);
 });
 
-soak('a revision that is larger than the limit comes whole, also if its node dies', async (t) => {
-  using cluster = new Simulated(short);
-  const name = (at: number): string => `item/${`${at}`.padStart(200, '0')}`;
-  for (const part of range(10)) {
-    await cluster.run(cluster.writer.setMany(range(2_000).map((at) => [name(10 * at + part), 1])));
-  }
-  const next = cluster.reader.watch({ prefix: 'item/' }).next();
-  await cluster.pass(100);
-
-  // It gets as many parts as the node sends without a confirmation.
-  cluster.clients[0]?.stall();
-  await cluster.run(cluster.writer.delete({ prefix: 'item/' }));
-  await cluster.pass(100);
-  cluster.reader.turn();
-  cluster.crash([cluster.leaderId]);
-  cluster.clients[0]?.resume();
-
-  const { changes }: RevisionChanges = (await cluster.run(next)).value;
-  t.is(changes.length, 20_000);
-  t.true(changes.every(({ key }, at) => key === name(at)));
-});
-
-soak('a watch gets each change once while frames are lost, copied and overtaken', async (t) => {
-  for (const seed of range(5)) {
-    using cluster = new Simulated(short, { seed });
-    await cluster.run(cluster.writer.set('start', 1));
-    const faults = { lossRate: 0.2, duplicateRate: 0.2, reorderRate: 0.2 };
-    cluster.link({ between: { from: 'clients', to: 'nodes', bothWays: true }, ...faults });
-
-    const seen: Promise<unknown[]>[] = [];
-    for (const at of range(60)) {
-      if (at % 10 === 0) seen.push(valuesOf(cluster.reader.watch('n'), 60 - at));
-      if (at % 25 === 24) cluster.restart([cluster.leaderId]);
-      await cluster.run(cluster.writer.set('n', at));
-      await cluster.pass(10);
+soak(
+  'a revision larger than historyBytesMax is delivered whole, even if the node crashes partway',
+  async (t) => {
+    using cluster = new Simulated(short);
+    const name = (at: number): string => `item/${`${at}`.padStart(200, '0')}`;
+    for (const part of range(10)) {
+      await cluster.run(
+        cluster.writer.setMany(range(2_000).map((at) => [name(10 * at + part), 1])),
+      );
     }
+    const next = cluster.reader.watch({ prefix: 'item/' }).next();
+    await cluster.pass(100);
 
-    const expected = range(6).map((at) => range(60).slice(10 * at));
-    t.deepEqual(await cluster.run(Promise.all(seen)), expected, `seed ${seed}`);
-  }
-});
+    // The stalled client gets only the parts that the node sends without an acknowledgment.
+    cluster.clients[0]?.stall();
+    await cluster.run(cluster.writer.delete({ prefix: 'item/' }));
+    await cluster.pass(100);
+    cluster.reader.turn();
+    cluster.crash([cluster.leaderId]);
+    cluster.clients[0]?.resume();
+
+    const { changes }: RevisionChanges = (await cluster.run(next)).value;
+    t.is(changes.length, 20_000);
+    t.true(changes.every(({ key }, at) => key === name(at)));
+  },
+);
+
+soak(
+  'a watch receives each change exactly once while messages are lost, duplicated and reordered',
+  async (t) => {
+    for (const seed of range(5)) {
+      using cluster = new Simulated(short, { seed });
+      await cluster.run(cluster.writer.set('start', 1));
+      const faults = { lossRate: 0.2, duplicateRate: 0.2, reorderRate: 0.2 };
+      cluster.link({ between: { from: 'clients', to: 'nodes', bothWays: true }, ...faults });
+
+      const seen: Promise<unknown[]>[] = [];
+      for (const at of range(60)) {
+        if (at % 10 === 0) seen.push(valuesOf(cluster.reader.watch('n'), 60 - at));
+        if (at % 25 === 24) cluster.restart([cluster.leaderId]);
+        await cluster.run(cluster.writer.set('n', at));
+        await cluster.pass(10);
+      }
+
+      const expected = range(6).map((at) => range(60).slice(10 * at));
+      t.deepEqual(await cluster.run(Promise.all(seen)), expected, `seed ${seed}`);
+    }
+  },
+);
 
 test('a watch switches away from an unresponsive node', async (t) => {
   using cluster = new Simulated();
@@ -132,7 +152,7 @@ test('a watch switches away from an unresponsive node', async (t) => {
   t.deepEqual(await cluster.run(valuesOf(watch, 1)), [1]);
 });
 
-test('a watch that began before a leader was known goes on with the leader', async (t) => {
+test('a watch opened before any leader was known ends up served by the current leader', async (t) => {
   using cluster = new Simulated();
   const watch = cluster.reader.watch('k');
   await cluster.run(cluster.writer.set('k', 1));
@@ -148,7 +168,7 @@ test('a watch that began before a leader was known goes on with the leader', asy
   t.deepEqual(await valuesOf(watch, 1), [1]);
 });
 
-test('a watch at a node goes on when that node gets a snapshot of the leader @slow', async (t) => {
+test('a watch pinned to a follower continues after that follower installs a snapshot @slow', async (t) => {
   const log = { entryBytesMax: 136 * kibi, logBytesMax: 2 * mebi, checkpointBytes: 256 * kibi };
   // A quarter of a snapshot is for the history, and the watch needs all that is written here.
   using cluster = new Simulated({}, { ...log, keptAnswerBytes: 16 * mebi });

@@ -1,3 +1,4 @@
+/** Tests `BatchPool`, which recycles the buffers in which the client encodes batches of calls. */
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -6,14 +7,14 @@ import { soak, test } from '../../support/soak.js';
 
 const lengths: number[] = [...Array(100).fill(0), 100_000, 100_001, 2 ** 20];
 
-/** Takes a buffer of each length, and gives all of them back. */
+/** Takes a buffer of each length, and then releases them all. */
 function burst(pool: BatchPool): Buffer[] {
   const buffers = lengths.map((length) => pool.take(length));
   for (const memory of [Buffer.alloc(8), ...buffers]) pool.release(memory);
   return buffers;
 }
 
-test('a burst uses the buffers of the one before, whatever their number and length', (t) => {
+test('a second burst reuses all buffers of the first, whatever their number and size', (t) => {
   const pool = new BatchPool();
   const first = new Set(burst(pool));
 
@@ -23,7 +24,7 @@ test('a burst uses the buffers of the one before, whatever their number and leng
   t.true(second.every((memory, at) => memory.length >= (lengths[at] as number)));
 });
 
-soak('a pool keeps only 64 buffers from the garbage collector', async (t) => {
+soak('after garbage collection, the pool retains only 64 buffers', async (t) => {
   setFlagsFromString('--expose-gc');
   const pool = new BatchPool();
   const buffers = burst(pool).map((memory) => new WeakRef(memory));

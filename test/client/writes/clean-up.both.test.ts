@@ -1,4 +1,7 @@
-/** A step that cleans up after a call does not hold its caller beyond the limits of the call. */
+/**
+ * Tests that cleanup after a call, such as releasing a lock or deleting a partial file, does not
+ * make the caller wait beyond its timeout or abort signal. The cleanup continues in the background.
+ */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -17,10 +20,10 @@ const enough = new Error('enough');
 for (const [what, limit, expectedMs] of [
   ['an error', { timeoutMs: 0 }, cleanUpGraceMs],
   ['an aborted signal', { signal: AbortSignal.abort() }, cleanUpGraceMs],
-  ['a time limit', { timeoutMs: 1_000 }, 1_000],
-  ['no limit', {}, undefined],
+  ['a timeout', { timeoutMs: 1_000 }, 1_000],
+  ['no timeout', {}, undefined],
 ] as const) {
-  test(`a caller with ${what} waits ${expectedMs ?? 'any'} ms for a step that hangs`, async (t) => {
+  test(`a caller with ${what} waits ${expectedMs ?? 'any'} ms for a cleanup step that hangs`, async (t) => {
     const clock = new ManualClock();
     const beganMs = clock.nowMs();
     let waitedMs: number | undefined;
@@ -118,21 +121,24 @@ soak(
   },
 );
 
-test.serial('close waits for a release that went on in the background', async (t) => {
-  await using cluster = await createCluster({ ...patient, requestTimeoutMs: 60_000 });
-  const client = await connect(await cluster.port(), { retry: true });
-  const code = async (): Promise<never> => {
-    await cluster.crash(cluster.nodes, { restart: false });
-    throw enough;
-  };
-  await t.throwsAsync(client.withLock('l', code, { ttlMs: 600_000 }), { is: enough });
+test.serial(
+  'close() waits for a lock release that is still running in the background',
+  async (t) => {
+    await using cluster = await createCluster({ ...patient, requestTimeoutMs: 60_000 });
+    const client = await connect(await cluster.port(), { retry: true });
+    const code = async (): Promise<never> => {
+      await cluster.crash(cluster.nodes, { restart: false });
+      throw enough;
+    };
+    await t.throwsAsync(client.withLock('l', code, { ttlMs: 600_000 }), { is: enough });
 
-  await Promise.all([client.close(), cluster.restart(cluster.nodes)]);
+    await Promise.all([client.close(), cluster.restart(cluster.nodes)]);
 
-  t.deepEqual(await cluster.locks(), []);
-});
+    t.deepEqual(await cluster.locks(), []);
+  },
+);
 
-/** No sync of a matching file ends, until the result is called. */
+/** Stalls every sync of a matching file until the returned function is called. */
 function stallSyncs(t: ExecutionContext, paths: RegExp, onStall: () => void): () => void {
   const { open } = nodeFileSystem;
   const stalled: (() => void)[] = [];

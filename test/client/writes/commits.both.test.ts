@@ -26,7 +26,7 @@ async function done(cluster, ...calls) {
   return await results;
 }
 
-test('safe writes of one key share a batch, read nothing, and send no stored value', async (t) => {
+test('conditional and idempotent writes share one request, which needs no read and carries no stored value', async (t) => {
   await using cluster = await ready();
   const { client } = cluster;
   await done(cluster, client.set('large', 'x'.repeat(4_000)));
@@ -60,7 +60,7 @@ test('safe writes of one key share a batch, read nothing, and send no stored val
   t.true(cluster.requests[0].body.length < 1_500);
 });
 
-test('a batch has no more expires than copy 16 MiB of the largest values', async (t) => {
+test('expire() calls are split into batches that each copy at most 16 MiB of maximum-size values', async (t) => {
   await using cluster = await ready({ client: { valueBytesMax: 2 ** 19 } });
 
   await done(cluster, ...Array.from({ length: 70 }, () => cluster.client.expire('first', 1_000)));
@@ -71,7 +71,7 @@ test('a batch has no more expires than copy 16 MiB of the largest values', async
   );
 });
 
-test('each commit in a batch whose response is lost learns its own outcome', async (t) => {
+test("if a batch's response is lost, settle() reports the outcome of each of its writes separately", async (t) => {
   await using cluster = await ready();
   const { client } = cluster;
   const [{ revision }] = await done(cluster, client.set('a', 1, { once: 'earlier' }));
@@ -165,7 +165,7 @@ function callOf(prng: Prng, codec: string) {
   ]);
 }
 
-/** Leases differ by their time, and indexes by the number of entries. */
+/** Normalizes lease ids and log indexes, which legitimately differ between the two clusters. */
 const comparable = (results) =>
   JSON.stringify(results, (name, value) =>
     name === 'index' ? 0 : name === 'leaseId' ? !value : value,
@@ -174,7 +174,7 @@ const comparable = (results) =>
 for (const codec of Object.keys(valuesOf)) {
   const register = codec === 'balsa' ? test : soak;
   register(
-    `${codec}: plans give what the log gives, and each reads the records of the other @slow`,
+    `with the ${codec} codec, client-side plans and the nodes give the same results and share idempotency records @slow`,
     async (t) => {
       let isPlanned = true;
       await using decided = await ready({ client: { codec } });
@@ -190,7 +190,8 @@ for (const codec of Object.keys(valuesOf)) {
             [decided, mixed].map((one) => done(one, each(one.client))),
           );
 
-          // A plan finds a failure one revision before its record. The log does both at once.
+          // A plan detects a failure one revision before it records it. The nodes do both
+          // atomically.
           const [own, other] = [found[0], wanted[0]];
           if (own.succeeded === false && own.revision === other.revision - 1) own.revision += 1;
           t.deepEqual(

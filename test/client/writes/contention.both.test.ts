@@ -1,9 +1,15 @@
-/** Clients that all read and write one key take turns, however quick each of them is. */
+/**
+ * Tests that clients whose transactions all read and write one key get a fair share of the commits,
+ * however fast each of them is.
+ */
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import { soak, test } from '../../support/soak.js';
 import { usualOptions } from '../simulated.js';
 
-/** The commits of each client in this time. The code of the `slow` ones takes a round trip. */
+/**
+ * Counts each client's commits within `ms`. The transactions of the `slow` clients take an extra
+ * round trip.
+ */
 async function commitsOf(clients: number, inFlight: number, ms: number, slow: number[] = []) {
   const options = { ...usualOptions, latencyMs: { minMs: 0.2, maxMs: 0.5 } };
   const cluster = new SimulatedCluster({ seed: 1, nodes: ['n1'], clients, options });
@@ -43,19 +49,25 @@ test('a slow client is not starved by one that never pauses between transactions
   t.true(Math.min(...counts) >= 16, `${counts}`);
 });
 
-soak('four clients share a key, and waste little, even if one is slow', async (t) => {
-  const [alone] = (await commitsOf(1, 1, 2_000)).counts;
+soak(
+  "four clients, one of them slow, commit at similar rates and reach 70% of a single client's throughput",
+  async (t) => {
+    const [alone] = (await commitsOf(1, 1, 2_000)).counts;
 
-  const { counts, isExact } = await commitsOf(4, 8, 2_000, [3]);
+    const { counts, isExact } = await commitsOf(4, 8, 2_000, [3]);
 
-  t.true(isExact);
-  t.true(Math.min(...counts) >= 0.7 * Math.max(...counts), `${counts}`);
-  t.true(counts.reduce((a, b) => a + b) >= 0.7 * alone, `${counts} against ${alone}`);
-});
+    t.true(isExact);
+    t.true(Math.min(...counts) >= 0.7 * Math.max(...counts), `${counts}`);
+    t.true(counts.reduce((a, b) => a + b) >= 0.7 * alone, `${counts} against ${alone}`);
+  },
+);
 
-soak('the turns go round, even if one client is quicker than all others', async (t) => {
-  const { counts, isExact } = await commitsOf(4, 8, 2_000, [1, 2, 3]);
+soak(
+  'four clients commit at similar rates even if one is faster than all the others',
+  async (t) => {
+    const { counts, isExact } = await commitsOf(4, 8, 2_000, [1, 2, 3]);
 
-  t.true(isExact);
-  t.true(Math.min(...counts) >= 0.7 * Math.max(...counts), `${counts}`);
-});
+    t.true(isExact);
+    t.true(Math.min(...counts) >= 0.7 * Math.max(...counts), `${counts}`);
+  },
+);

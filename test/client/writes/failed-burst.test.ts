@@ -1,4 +1,4 @@
-/** Conditional writes of one tick whose failures return more values than one response holds. */
+/** Tests a burst of failing conditional writes whose returned entries exceed one response. */
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 

@@ -1,4 +1,8 @@
-/** Bursts of writes whose answers are far longer than the nodes keep, while answers get lost. */
+/**
+ * Tests bursts of writes whose responses total more than the nodes can retain for retries. A node
+ * then defers the rest of a batch, and the client must resend it without losing order or applying a
+ * write twice.
+ */
 
 import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
@@ -66,7 +70,7 @@ async function check(t, seed: number, { clients, calls }) {
   for (const { name, store, client } of heavy) client.do(() => store.set(`${name}/a/key`, value));
   await pass(3_000);
 
-  // No client hears of an answer until another node leads.
+  // Drop all responses until the leader has changed.
   const deaf = [light, ...heavy].map(({ name }) => {
     return world.link({ between: { from: 'nodes', to: name }, lossRate: 1 });
   });
@@ -107,7 +111,7 @@ const faults = [
 ];
 
 sized(
-  'each write of a burst gets its result, in order, and so does a bystander @slow',
+  "after lost responses, each write of a large burst gets its result in order, as does another client's write @slow",
   async (t) => {
     for (const seed of seedsOf('long answers', { quick: 1, full: 40 })) {
       await check(t, seed, { clients: 1, calls: times(80, 600) });
@@ -115,13 +119,16 @@ sized(
   },
 );
 
-soak('so it is if many clients together pass what the nodes keep', async (t) => {
-  for (const seed of seedsOf('long answers of many', { quick: 1, full: 20 })) {
-    await check(t, seed, { clients: 12, calls: 60 });
-  }
-});
+soak(
+  'each write gets its result in order when 12 clients together exceed the response space',
+  async (t) => {
+    for (const seed of seedsOf('long answers of many', { quick: 1, full: 20 })) {
+      await check(t, seed, { clients: 12, calls: 60 });
+    }
+  },
+);
 
-test('settle() learns the outcome of a write, also before and after deferrals @slow', async (t) => {
+test('settle() reports the outcome of writes that timed out before and after a deferral @slow', async (t) => {
   const options = usualOptions;
   const world = new SimulatedCluster({ seed: 1, nodes, clients: 0, clientsMax: 1, options });
   const own = { isMain: false, isNamed: true, limits: { retry: true } };
@@ -182,7 +189,7 @@ test('moves with serial numbers cannot be deferred, so the client sends few at a
   t.true((await Promise.all(moves)).every(({ succeeded }) => succeeded));
 });
 
-test('a write that times out while it is deferred was not done, and the next one is', async (t) => {
+test("a write that times out while deferred has the outcome 'rejected', and the next write succeeds", async (t) => {
   await using cluster = await ready();
   const { client } = cluster;
   const deferral = new ResponseWriter();

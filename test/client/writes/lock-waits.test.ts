@@ -1,4 +1,6 @@
-/** What ends the wait for a lock, and what a free lock does without. */
+/**
+ * Tests the timers, timeouts and cancellation of `lock()`, both for free and for contended locks.
+ */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
 import type { SimClient } from '../../../src/lab/sim/client.js';
@@ -16,7 +18,7 @@ function timersOf(cluster: Simulated): number[] {
   return delays;
 }
 
-test('a row of free locks sets one long timer, and leaves no listener', async (t) => {
+test('acquiring a free lock 20 times sets only one long timer, and leaves no abort listener', async (t) => {
   using cluster = new Simulated();
   const { signal } = new AbortController();
   await cluster.run(cluster.writer.set('a', 1));
@@ -31,7 +33,7 @@ test('a row of free locks sets one long timer, and leaves no listener', async (t
   t.deepEqual(getEventListeners(signal, 'abort'), []);
 });
 
-test('a thread that holds a lock and begins to wait asks as often as a waiter', async (t) => {
+test("a client that holds one lock and starts waiting for another polls at the waiter's 1 s interval", async (t) => {
   using cluster = new Simulated();
   await cluster.run(Promise.all([cluster.reader.lock('taken'), cluster.writer.lock('own')]));
   const delays = timersOf(cluster);
@@ -42,7 +44,7 @@ test('a thread that holds a lock and begins to wait asks as often as a waiter', 
   t.true(delays.includes(1_000));
 });
 
-test('a lock that is taken long after another one still has its timer', async (t) => {
+test('a lock acquired long after the previous one was released starts the 5 s polling timer again', async (t) => {
   using cluster = new Simulated();
   await cluster.run((await cluster.run(cluster.writer.lock('l'))).release());
   await cluster.pass(6_000);
@@ -53,7 +55,7 @@ test('a lock that is taken long after another one still has its timer', async (t
   t.true(delays.includes(5_000));
 });
 
-test('the time limit of a lock counts its write and its wait together', async (t) => {
+test('the timeoutMs of lock() covers both its write and its wait', async (t) => {
   using cluster = new Simulated({}, { latencyMs: { minMs: 10, maxMs: 10 } });
   await cluster.run(Promise.all([cluster.reader.lock('l'), cluster.writer.set('a', 1)]));
   const startMs = cluster.time.nowMs();
@@ -64,7 +66,7 @@ test('the time limit of a lock counts its write and its wait together', async (t
   t.is(Math.round(cluster.time.nowMs() - startMs), 300);
 });
 
-test('a free lock whose write is too slow is rejected, and does not stay', async (t) => {
+test('if acquiring a free lock exceeds timeoutMs, the call rejects and the lock is not left held', async (t) => {
   using cluster = new Simulated({}, { latencyMs: { minMs: 10, maxMs: 10 } });
   await cluster.run(cluster.writer.set('a', 1));
 

@@ -1,4 +1,4 @@
-/** `setMany` encodes its entries apart from the batch, in memory that grows and is used again. */
+/** Tests `setMany()`, which encodes its entries in a separate buffer that grows and is reused. */
 import test from 'ava';
 import { kibi, Simulated } from '../simulated.js';
 
@@ -6,7 +6,7 @@ function entriesOf(count: number, valueBytes: number): [string, string][] {
   return Array.from({ length: count }, (_, at) => [`key/${at}`, `${at}`.padEnd(valueBytes, 'é')]);
 }
 
-test('setMany of any size arrives whole, in one revision @slow', async (t) => {
+test('setMany with many small or a few large entries stores them all in one revision @slow', async (t) => {
   using cluster = new Simulated();
   const { writer } = cluster;
   const lists = [entriesOf(3_000, 100), entriesOf(2, 150 * kibi), entriesOf(1, 9)];
@@ -23,7 +23,7 @@ test('setMany of any size arrives whole, in one revision @slow', async (t) => {
   }
 });
 
-test('calls of setMany in one tick keep their own entries, and their order', async (t) => {
+test('several setMany calls in one tick keep their own entries and their order', async (t) => {
   using cluster = new Simulated();
   const { writer } = cluster;
 
@@ -38,7 +38,7 @@ test('calls of setMany in one tick keep their own entries, and their order', asy
   t.deepEqual(await cluster.run(writer.getMany(['a', 'b', 'c'])), [1, 2, 3]);
 });
 
-test('a getter of a value may call setMany while setMany reads it', async (t) => {
+test("a value's getter may call setMany while an outer setMany is encoding it", async (t) => {
   using cluster = new Simulated();
   const { writer } = cluster;
   await cluster.run(writer.setMany([['warm', 0]]));
@@ -55,7 +55,7 @@ test('a getter of a value may call setMany while setMany reads it', async (t) =>
   t.deepEqual(found, [0, { count: 1 }, 'inside']);
 });
 
-test('setMany that is longer than an entry, or has a wrong part, writes nothing', async (t) => {
+test('a setMany that exceeds entryBytesMax or contains an invalid entry writes nothing', async (t) => {
   using cluster = new Simulated({}, { entryBytesMax: 16 * kibi });
   const { writer } = cluster;
   const cases = [

@@ -31,7 +31,7 @@ test('a move is a single request, and a retry gets the original response', async
 });
 
 for (const isPlanned of [false, true]) {
-  test(`a move passes on values that its client cannot read or write (planned: ${isPlanned})`, async (t) => {
+  test(`a move carries over values that its client could not decode or write itself (planned: ${isPlanned})`, async (t) => {
     const client = { codec: 'json', valueBytesMax: 1_024 } as const;
     await using cluster = await ready({ client });
     planWrites(cluster.client, () => isPlanned);
@@ -55,7 +55,7 @@ for (const isPlanned of [false, true]) {
   });
 }
 
-test('a planned move leaves space for the values of the other writes', async (t) => {
+test('a client-planned move takes fewer keys, so that the other writes still fit in the batch', async (t) => {
   await using cluster = await ready({ client: { batchBytesMax: 2 ** 14 } });
   const { client } = cluster;
   planWrites(client);

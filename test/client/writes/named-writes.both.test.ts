@@ -1,4 +1,7 @@
-/** A write with a name is done once, also if the program repeats it after a restart. */
+/**
+ * Tests `once: { session, serial }`, which names a write so that it is applied only once, even if
+ * the application retries it after a restart.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,7 +28,7 @@ test('a retry after a restart gets the original response and changes nothing @sl
   t.is(await after.get('a'), 2);
 });
 
-test('a write that is repeated at the same time is done once', async (t) => {
+test('concurrent duplicates of a write are applied once', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const repeats = Array.from({ length: 100 }, (_, at) => {
     return cluster.increment('n', 1, name(1 + (at % 2)));
@@ -35,7 +38,7 @@ test('a write that is repeated at the same time is done once', async (t) => {
   t.is(await cluster.get('n'), 2);
 });
 
-test('what the nodes no longer remember is not done again', async (t) => {
+test('retrying a serial number that the nodes have forgotten fails with RAFT_SESSION_EXPIRED and is not applied', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, outstandingMax: 4 });
   for (let serial = 1; serial <= 10; serial += 1) await cluster.increment('n', 1, name(serial));
 
@@ -46,7 +49,7 @@ test('what the nodes no longer remember is not done again', async (t) => {
   t.is(await cluster.get('n'), 10);
 });
 
-test('a name has a session and a number', async (t) => {
+test('once is rejected unless it has a valid session name and a positive serial number', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const sessions = ['', 'é'.repeat(513), '\ud800'].map((session) => ({ session, serial: 1 }));
   for (const once of [{ session: 's' }, { serial: 1 }, name(0).once, ...sessions]) {
@@ -56,17 +59,20 @@ test('a name has a session and a number', async (t) => {
   t.truthy(await cluster.set('a', 1, { once: { session: 'é'.repeat(512), serial: 1 } }));
 });
 
-soak('a burst of writes with a session each is done once', async (t) => {
-  await using cluster = await createCluster({ size: 1, threads: 0, sessionsMax: 1_000 });
-  const pay = (order: number): Promise<number> =>
-    cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });
+soak(
+  '3,000 writes with one session each are applied once, although only 1,000 sessions are kept',
+  async (t) => {
+    await using cluster = await createCluster({ size: 1, threads: 0, sessionsMax: 1_000 });
+    const pay = (order: number): Promise<number> =>
+      cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });
 
-  const sums = await Promise.all(Array.from({ length: 3_000 }, (_, order) => pay(order)));
+    const sums = await Promise.all(Array.from({ length: 3_000 }, (_, order) => pay(order)));
 
-  // Writes that start together may be done in any order. The sums say which was first and last.
-  t.is(new Set(sums).size, 3_000);
-  const error = await t.throwsAsync(pay(sums.indexOf(1)));
-  t.like(error, { code: 'RAFT_SESSION_EXPIRED', details: { outcome: 'unknown' } });
-  t.is(await pay(sums.indexOf(3_000)), 3_000);
-  t.is(await cluster.get('paid'), 3_000);
-});
+    // Concurrent writes may be applied in any order. The sums identify the first and the last.
+    t.is(new Set(sums).size, 3_000);
+    const error = await t.throwsAsync(pay(sums.indexOf(1)));
+    t.like(error, { code: 'RAFT_SESSION_EXPIRED', details: { outcome: 'unknown' } });
+    t.is(await pay(sums.indexOf(3_000)), 3_000);
+    t.is(await cluster.get('paid'), 3_000);
+  },
+);

@@ -1,8 +1,11 @@
-/** A transaction finds no record of `once`, and then its first call commits in another client. */
+/**
+ * Tests a race between two transactions with the same idempotency key (`once`): one finds no record
+ * of the key, and then the other commits from another client.
+ */
 import test from 'ava';
 import { Simulated } from '../simulated.js';
 
-test('code that throws at what the first call has written gets the first result', async (t) => {
+test("a duplicate transaction that throws on seeing the original's writes returns the original's result", async (t) => {
   using cluster = new Simulated();
   const pay = async (tx) => {
     if (await tx.get('paid')) throw new Error('paid before');

@@ -1,4 +1,4 @@
-/** The order of one client's writes, and `retry`, while its messages are lost and nodes die. */
+/** Tests the order of one client's writes with `retry: true`, under network faults and crashes. */
 
 import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
@@ -48,10 +48,13 @@ const faults = [
   { duplicateRate: 0.3, lossRate: 0.05 },
 ];
 
-sized('with retry, each write is done once and in its order, whatever is lost @slow', async (t) => {
-  const wanted = Array.from({ length: 120 }, (_, at) => at + 1);
+sized(
+  'with retry, each write is applied once and in call order, despite lost messages and leader changes @slow',
+  async (t) => {
+    const wanted = Array.from({ length: 120 }, (_, at) => at + 1);
 
-  for (const seed of seedsOf('order of writes', { quick: 2, full: 300 })) {
-    t.deepEqual(await sumsOf(seed), wanted, `seed ${seed}`);
-  }
-});
+    for (const seed of seedsOf('order of writes', { quick: 2, full: 300 })) {
+      t.deepEqual(await sumsOf(seed), wanted, `seed ${seed}`);
+    }
+  },
+);

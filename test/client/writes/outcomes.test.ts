@@ -1,3 +1,7 @@
+/**
+ * Tests the error that a write gets when it fails or times out. Its outcome is `rejected` if the
+ * write was certainly not applied, and `unknown` if it may have been.
+ */
 import test from 'ava';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { outcome } from '../../../src/protocol/outcome.js';
@@ -40,14 +44,14 @@ const ends: readonly [
     'RAFT_NO_LEADER',
   ],
   [
-    'an answer that never comes',
+    'a lost response',
     'lose-answer',
     'RAFT_TIMEOUT unknown',
     /\(3 attempts\) and may or may not have been applied\. n\d did not respond: either it has no quorum/,
     'RAFT_NO_QUORUM',
   ],
   [
-    'a leader that loses its quorum again and again',
+    'a leader that keeps losing its quorum',
     { refuse: 'in-doubt' },
     'RAFT_TIMEOUT unknown',
     /may not have been applied\. n\d accepted the write but could not confirm that a quorum/,
@@ -61,7 +65,7 @@ const ends: readonly [
     'RAFT_LOG_FULL',
   ],
   [
-    'too much to do',
+    'overloaded nodes',
     { refuse: 'overloaded' },
     'RAFT_TIMEOUT rejected',
     /n\d is overloaded/,
@@ -69,7 +73,7 @@ const ends: readonly [
   ],
 ];
 for (const [why, reaction, summary, text, cause] of ends) {
-  test(`at its deadline a write fails with ${summary}, and says why: ${why}`, async (t) => {
+  test(`a write that reaches its deadline because of ${why} fails with ${summary} and names the cause`, async (t) => {
     await using cluster = await ready();
     cluster.reaction = () => reaction;
 
@@ -95,7 +99,7 @@ test('an attempt still in flight at the deadline is reported as having had no re
   t.regex(messageOf(call), /n\d did not respond/);
 });
 
-test('a write that waits for its registration says why it was never sent', async (t) => {
+test('a write that times out while its session is being registered reports why it was never sent', async (t) => {
   await using cluster = new FakeCluster();
   cluster.reaction = () => ({ refuse: 'no-leader' });
 
@@ -143,7 +147,7 @@ test('a malformed response fails its batch but not the client', async (t) => {
   t.is(next.summary, 'done');
 });
 
-test('without a node that lives, a write waits for one, and says so when it may not', async (t) => {
+test('if no node is running, a write waits for one, and reports that if it times out first', async (t) => {
   await using cluster = await ready();
   for (const node of cluster.nodes) node.die();
 
@@ -158,7 +162,7 @@ test('without a node that lives, a write waits for one, and says so when it may 
   t.is(long.summary, 'done');
 });
 
-test('a rejection of a routed request proves nothing, as the network may have duplicated it', async (t) => {
+test('a routed write that nodes rejected has an unknown outcome, because the network may have duplicated it', async (t) => {
   await using cluster = await ready({ isRouted: true });
   cluster.reaction = () => ({ refuse: 'overloaded' });
 
@@ -168,7 +172,7 @@ test('a rejection of a routed request proves nothing, as the network may have du
   t.is(call.summary, 'RAFT_TIMEOUT unknown');
 });
 
-test('what came while the thread was busy counts, though its time is up', async (t) => {
+test('a response that arrived while the thread was busy is used, even though the timeout has passed', async (t) => {
   await using cluster = await ready();
   const call = watch(cluster.client.set('k', 1));
   await new Promise(setImmediate);
@@ -180,7 +184,7 @@ test('what came while the thread was busy counts, though its time is up', async 
   t.is(call.summary, 'done');
 });
 
-/** An answer that says of `count` commands that all went well. */
+/** Builds a response that reports success for `count` commands. */
 function answerTo(count: number): Buffer {
   const writer = new ResponseWriter();
   writer.begin();

@@ -1,3 +1,7 @@
+/**
+ * Tests when the client resends a write, how it backs off, and that a resent write is applied only
+ * once. `writes()` lists requests as `node firstSerial+count`.
+ */
 import test from 'ava';
 import type { RejectionReason } from '../../../src/protocol/frames.js';
 import { reactions, ready, writes } from '../conversation.js';
@@ -56,7 +60,7 @@ const passing: readonly RejectionReason[] = [
   'in-doubt',
 ];
 for (const reason of passing) {
-  test(`'${reason}' is waited out`, async (t) => {
+  test(`a write that is rejected with '${reason}' is retried until it succeeds`, async (t) => {
     await using cluster = await ready();
     reactions(cluster, { refuse: reason }, { refuse: reason }, { refuse: reason });
 
@@ -89,7 +93,7 @@ test('the backoff after rejections grows to 100 ms, with jitter', async (t) => {
   t.true(new Set(waits.slice(5)).size > 2, waits.join(' '));
 });
 
-test('what a dead node had is sent elsewhere, and applied once (pitfall 33)', async (t) => {
+test('a write pending on a crashed node is resent to another node and applied once (pitfall 33)', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose-answer');
   const call = watch(cluster.client.cas('k', undefined, 'mine'));
@@ -103,7 +107,7 @@ test('what a dead node had is sent elsewhere, and applied once (pitfall 33)', as
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
 });
 
-test('a node that came back as another incarnation does not have what was sent to the last (pitfall 41)', async (t) => {
+test('a write sent to a node that then restarted is resent without waiting for a timeout (pitfall 41)', async (t) => {
   await using cluster = await ready();
   cluster.node('n1').isPaused = true;
   const call = watch(cluster.client.set('k', 1));
@@ -132,7 +136,7 @@ test('a leader hint makes a client check for requests sent to dead nodes', async
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
 });
 
-test('calls to a leader that stands still go to the next leader as soon as there is one', async (t) => {
+test('a write pending on a paused leader is resent as soon as a new leader is known, unless it is pinned', async (t) => {
   await using cluster = await ready();
   cluster.node('n1').isPaused = true;
   const call = watch(cluster.client.set('k', 1));
@@ -146,7 +150,7 @@ test('calls to a leader that stands still go to the next leader as soon as there
   t.deepEqual(writes(cluster), ['n2 2+1']);
 });
 
-test('what a node that stands still got after the death of the leader goes to the next one', async (t) => {
+test('a write sent to a paused follower after the leader died is resent to the new leader', async (t) => {
   await using cluster = await ready();
   cluster.node('n1').die();
   cluster.node('n2').isPaused = true;
@@ -160,7 +164,7 @@ test('what a node that stands still got after the death of the leader goes to th
   t.deepEqual(writes(cluster), ['n3 2+1']);
 });
 
-test('a new leader wakes the calls that are waiting for one (a leader killed under load)', async (t) => {
+test('writes that are backing off are resent as soon as a new leader is known (a leader killed under load)', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => ({ refuse: 'no-leader' });
   const call = watch(cluster.client.set('k', 1));
@@ -224,7 +228,7 @@ test('a late rejection of an abandoned attempt does not start another attempt', 
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
 });
 
-test('a call of another tick does not wait for the back-off of reads', async (t) => {
+test('a new write is not delayed by the backoff of a rejected read', async (t) => {
   await using cluster = await ready();
   cluster.reaction = ({ kind }) => (kind === 'read' ? { refuse: 'read-aborted' } : 'answer');
   const read = watch(cluster.client.get('k'));

@@ -1,4 +1,8 @@
-/** Clients that hang or have ended, with more answers than the nodes keep. The limits are small. */
+/**
+ * Tests how a hung or exited client affects others when its unacknowledged responses fill the space
+ * that the nodes reserve for retries. Writes that do not fit are deferred. The tests use small
+ * limits.
+ */
 
 import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
@@ -17,7 +21,7 @@ const bounds = {
 };
 const many = (length: number, call) => Promise.all(Array.from({ length }, (_, at) => call(at)));
 
-/** One client has 40 kB of answers, and hears nothing. */
+/** Creates a cluster in which the client `hung` has 40 kB of responses that never reach it. */
 async function crowded(t, seed = 1) {
   const options = { ...usualOptions, bounds };
   const nodes = ['n1', 'n2', 'n3'];
@@ -52,7 +56,7 @@ async function crowded(t, seed = 1) {
   return { world, pass, hung, live, deafness, burst };
 }
 
-/** It fails, and its answer has 10 kB. */
+/** Makes an atomic write that fails with a 10 kB response. */
 function failLong(store) {
   const atomic = store.atomic();
   for (let left = 5; left > 0; left -= 1) atomic.check({ key: 'long', revision: 0 });
@@ -133,7 +137,7 @@ test('settle() distinguishes the applied calls from the deferred rest of their b
 });
 
 sized(
-  'batches that are deferred in part are done once and in order, under faults @slow',
+  'partly deferred batches are applied once and in order, despite network faults and a leader restart @slow',
   async (t) => {
     for (const seed of seedsOf('crowded answers', { quick: 2, full: 200 })) {
       const { world, live, pass } = await crowded(t, seed);

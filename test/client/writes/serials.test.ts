@@ -1,9 +1,14 @@
+/**
+ * Tests the client's session, in which each write has a serial number so that the nodes can detect
+ * duplicates (Raft dissertation §6.3). The serial window limits how many can be in flight.
+ * `writes()` lists requests as `node firstSerial+count`.
+ */
 import test from 'ava';
 import { isRegistration, reactions, ready, registration, writes } from '../conversation.js';
 import { type Reaction, serialsOf } from '../fake-cluster.js';
 import { watch } from '../watch.js';
 
-test('a pinned write that is stuck does not use up the serial window of the others', async (t) => {
+test('stuck writes that are pinned to one node do not use up the serial window of other writes', async (t) => {
   await using cluster = await ready({ client: { serialWindowMax: 4, batchMax: 4 } });
   cluster.reaction = ({ node }) => (node === 'n2' ? 'lose' : 'answer');
 
@@ -15,7 +20,7 @@ test('a pinned write that is stuck does not use up the serial window of the othe
   t.true(stuck.every(({ summary }) => summary === 'pending'));
 });
 
-test('no more serial numbers are in flight than the nodes remember', async (t) => {
+test('the client keeps at most serialWindowMax serial numbers in flight', async (t) => {
   await using cluster = await ready({
     client: { serialWindowMax: 8, batchMax: 4 },
     store: { serialWindowMax: 8 },
@@ -35,7 +40,7 @@ test('no more serial numbers are in flight than the nodes remember', async (t) =
   t.true(calls.every(({ value }) => value?.succeeded === true));
 });
 
-test('a batch that is longer than the window goes alone', async (t) => {
+test('a batch that is larger than the serial window is sent when nothing else is in flight', async (t) => {
   await using cluster = await ready({
     client: { serialWindowMax: 4, batchMax: 4 },
     store: { serialWindowMax: 4 },
@@ -58,9 +63,9 @@ test('a batch that is longer than the window goes alone', async (t) => {
   );
 });
 
-test('a session that the nodes forgot is opened anew, and what was surely not done is done in it', async (t) => {
+test('when its session is evicted, the client opens a new one and resends the writes that were not applied', async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1 } });
-  // Another client registers, and this one is the least recently used.
+  // Another client registers, which evicts this client's session.
   cluster.apply(registration());
 
   const calls = [cluster.client.cas('k', undefined, 1), cluster.client.set('l', 1)].map(watch);
@@ -85,7 +90,7 @@ test('an expired session is replaced by one new session, however many batches we
   t.is(cluster.requests.filter(isRegistration).length, 1);
 });
 
-test('a write that was in doubt when its session expired is unknown, for ever', async (t) => {
+test('a write whose response was lost before its session expired fails with an unknown outcome', async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1 } });
   reactions(cluster, 'lose-answer');
 
@@ -112,7 +117,7 @@ test('rejected batches of an expired session move to the next session', async (t
     calls.map(({ summary }) => summary),
     ['pending', 'pending', 'pending'],
   );
-  // The held one arrives under the old session: surely not applied, so it is done in the new one.
+  // The held write arrives in the expired session, so it is not applied and moves to the new one.
   cluster.node('n1').release();
   await cluster.settle();
 
@@ -144,7 +149,7 @@ test('each write carries the lowest serial number that still awaits a response',
   );
 });
 
-test('a write that was moved to a new session fails as rejected if it is rejected there', async (t) => {
+test("a write that moved to a new session and is only ever rejected there has the outcome 'rejected'", async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1 } });
   cluster.apply(registration());
   let arrived = 0;
@@ -160,7 +165,7 @@ test('a write that was moved to a new session fails as rejected if it is rejecte
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
 });
 
-test('a write that waits for its repeat when its session expires is sent once', async (t) => {
+test('a write that is waiting for a retry when its session expires is sent only once in the new session', async (t) => {
   await using cluster = await ready({
     nodes: ['n1'],
     client: { batchMax: 1 },
@@ -173,7 +178,7 @@ test('a write that waits for its repeat when its session expires is sent once', 
   );
   const first = watch(cluster.client.cas('k', undefined, 1));
   const second = watch(cluster.client.set('l', 1));
-  // The first is silent, and the second keeps it waiting.
+  // The first write gets no response, and the backoff of the second delays its retry.
   while (cluster.client.counters.silences === 0) await cluster.advance(5);
   t.is(writes(cluster).filter((write) => write === 'n1 2+1').length, 1);
   reactions(cluster);
@@ -188,7 +193,7 @@ test('a write that waits for its repeat when its session expires is sent once', 
   t.deepEqual(writes(cluster), ['n1 3+1', 'n1 1+1', 'n1 2+1']);
 });
 
-test('named writes that wait for their sessions leave in the order in which those open', async (t) => {
+test('writes with once: { session } are sent in the order in which their sessions open', async (t) => {
   await using cluster = await ready();
   const pay = (session: string): Promise<number> =>
     cluster.client.increment('paid', 1, { once: { session, serial: 1 } });

@@ -1,4 +1,4 @@
-/** The quick check of the options of `set`, against the table that defines them. */
+/** Tests that the fast validation of `set()` options agrees with the general, table-driven one. */
 import test from 'ava';
 import { methodOptions } from '../../../src/api/method-options.js';
 import { checkOption, group, type Option } from '../../../src/base/options/options.js';
@@ -18,7 +18,7 @@ function verdictOf(option: Option<unknown>, given: object): string {
   }
 }
 
-test('each pair of set options is validated according to the table, even if inherited @slow', (t) => {
+test('both validators give the same verdict for every pair of set options, and for inherited options @slow', (t) => {
   const general = group(set.table as object);
   const singles = names.flatMap((name) => values.map((value) => ({ [name]: value })));
   const accepted = singles.filter((one) => verdictOf(general, one).startsWith('['));

@@ -1,10 +1,13 @@
-/** Transactions travel together, and take no room in an answer that other calls need. */
+/**
+ * Tests that concurrent transactions share a batch, and that their conflicts do not use up the
+ * response space that other calls need.
+ */
 import { soak, test } from '../../support/soak.js';
 import { Simulated } from '../simulated.js';
 
 const keys = Array.from({ length: 100 }, (_, at) => `key/${at}`);
 
-test('a hundred small transactions are one batch', async (t) => {
+test('100 small concurrent transactions are sent in one request', async (t) => {
   using world = new Simulated();
   const store = world.reader;
   await world.run(store.set('ready', true));
@@ -18,7 +21,7 @@ test('a hundred small transactions are one batch', async (t) => {
 });
 
 soak(
-  'transactions that lose to long values end well, and later conditions get theirs',
+  'transactions that conflict with large values succeed on retry, and later failed checks still return their values',
   async (t) => {
     using world = new Simulated({}, { answerBytes: 2 ** 25, checkpointBytes: 2 ** 26 });
     const { reader: store, writer } = world;

@@ -1,11 +1,15 @@
-/** What a failed call says of itself, and what `settle()` says, agree with what is stored. */
+/**
+ * Tests that a failed write's outcome (`rejected` or `unknown`) and the result of `error.settle()`
+ * agree with what was really stored. In the fake cluster, `lose` drops a request, while
+ * `lose-answer` applies it and drops the response.
+ */
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
 import { isRegistration, reactions, ready } from '../conversation.js';
 import type { FakeCluster, Reaction } from '../fake-cluster.js';
 import { type Watched, watch } from '../watch.js';
 
-/** Lets a call run to its end. */
+/** Advances time until the call has settled. */
 async function ended<T>(cluster: FakeCluster, call: Promise<T>): Promise<Watched<T>> {
   const watched = watch(call);
   await cluster.settle();
@@ -44,7 +48,7 @@ for (const end of ['throws', 'only reads']) {
         tx.set('first', Number(await tx.get('first')) + 1);
       }),
     );
-    // It takes the value over from the first one, so it has to check it.
+    // This transaction reads the first one's uncommitted value, so it must verify it at the nodes.
     const second = client.transaction(
       async (tx) => {
         await tx.get('first');
@@ -66,7 +70,7 @@ for (const end of ['throws', 'only reads']) {
   });
 }
 
-test('a transaction that throws the error of another write does not borrow its outcome', async (t) => {
+test("a transaction that throws another write's error reports its own outcome, not that write's", async (t) => {
   await using cluster = await ready();
   const reason = doneElsewhere();
 
@@ -89,13 +93,13 @@ const writes: Record<string, (cluster: FakeCluster, signal: AbortSignal) => Prom
 const reasons = {
   rejected: refusedElsewhere,
   done: doneElsewhere,
-  'a copy that says rejected': () => refusedElsewhere().toJSON(),
+  'a JSON copy of rejected': () => refusedElsewhere().toJSON(),
 };
 
 for (const [method, write] of Object.entries(writes)) {
   for (const [says, reasonOf] of Object.entries(reasons)) {
     for (const reaction of ['lose', 'lose-answer'] as const) {
-      test(`an aborted ${method} ignores what its reason says: ${says}, ${reaction}`, async (t) => {
+      test(`an aborted ${method} reports its own outcome, not that of its abort reason (${says}, ${reaction})`, async (t) => {
         await using cluster = await ready();
         reactions(cluster, reaction);
         const controller = new AbortController();
@@ -114,7 +118,7 @@ for (const [method, write] of Object.entries(writes)) {
     }
   }
 
-  test(`a ${method} that is aborted before it is sent is not done`, async (t) => {
+  test(`settle() reports a ${method} that was aborted before it was sent as not applied`, async (t) => {
     await using cluster = await ready();
 
     const call = await ended(cluster, write(cluster, AbortSignal.abort(doneElsewhere())));
@@ -137,7 +141,7 @@ for (const [method, write] of Object.entries(writes)) {
 }
 
 for (const reaction of [{ refuse: 'no-leader' }, 'lose'] as const) {
-  test(`a settle that fails is unknown, and can be repeated: ${JSON.stringify(reaction)}`, async (t) => {
+  test(`a settle() that times out has an unknown outcome and can be called again (${JSON.stringify(reaction)})`, async (t) => {
     await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
     allWrites(cluster, 'lose-answer');
     void watch(cluster.client.cas('first', 'something else', 1));
@@ -153,7 +157,7 @@ for (const reaction of [{ refuse: 'no-leader' }, 'lose'] as const) {
 }
 
 for (const reaction of ['lose-answer', 'lose'] as const) {
-  test(`a lock whose write has the reaction ${reaction} is not taken, and is free`, async (t) => {
+  test(`a lock() that times out is rejected and leaves the lock free (${reaction})`, async (t) => {
     await using cluster = await ready();
     allWrites(cluster, reaction);
 
@@ -167,7 +171,7 @@ for (const reaction of ['lose-answer', 'lose'] as const) {
   });
 }
 
-test('the end of a lease is not called rejected, because the client asks for it again', async (t) => {
+test('a lease.close() that times out has an unknown outcome, because the client keeps retrying it', async (t) => {
   await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
   const { value: lease } = await ended(cluster, cluster.client.lease());
   await ended(cluster, cluster.client.set('k', 1, { leaseId: `${lease?.id}` }));
@@ -194,7 +198,7 @@ test('a retried idempotent write that reaches no node is not reported as rejecte
   t.deepEqual((await settled(cluster, repeat)).value, { done: true, revision: 3 });
 });
 
-test('retrying an idempotent atomic write that settle abandoned reports an expired session', async (t) => {
+test('once settle() has reported an idempotent atomic write as not applied, a retry gets RAFT_SESSION_EXPIRED', async (t) => {
   await using cluster = await ready();
   const options = { once: { session: 'order 1', serial: 1 }, timeoutMs: 100 };
   const write = () => cluster.client.atomic().set('a', 1).set('b', 1).commit(options);
@@ -230,7 +234,7 @@ test('a new session name is rejected immediately when no more names can be remem
   t.is(cluster.machine.entries().get('paid'), 2);
 });
 
-test('a delete that found no key is done', async (t) => {
+test('settle() reports a delete of a missing key as applied', async (t) => {
   await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
   allWrites(cluster, 'lose-answer');
   const call = await ended(cluster, cluster.client.delete('nothing'));

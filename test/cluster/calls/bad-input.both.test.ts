@@ -1,3 +1,7 @@
+/**
+ * Tests the errors that a real cluster gives for invalid options and arguments, calls after
+ * `close()`, a lost quorum and overload.
+ */
 import {
   type ClientPort,
   type ClusterOptions,
@@ -109,7 +113,7 @@ test.serial('a misspelt node selector gets a suggestion', async (t) => {
   }
 });
 
-test.serial('every bad call is one clear rejection and leaves no trace', async (t) => {
+test.serial('each invalid call rejects with the right error code and stores nothing', async (t) => {
   await using cluster = await createCluster({ ...quick, threads: 0, valueBytesMax: 1000 });
   const calls: readonly (readonly [string, () => Promise<unknown>])[] = [
     ['RAFT_KEY_TOO_LONG', () => cluster.set('k'.repeat(1025), 1)],
@@ -151,14 +155,14 @@ test.serial('every bad call is one clear rejection and leaves no trace', async (
 });
 
 test.serial(
-  'a thread that does not get ready in time fails the start, and nothing is left',
+  'createCluster() fails with RAFT_WORKER_FAILED if a thread is not ready within startTimeoutMs',
   async (t) => {
     await t.throwsAsync(createCluster({ startTimeoutMs: 1 }), { code: 'RAFT_WORKER_FAILED' });
   },
 );
 
 test.serial(
-  'after close every call rejects, a second close does nothing, pending calls are settled @slow',
+  'close() rejects pending and later calls with RAFT_STOPPED, and can be called twice @slow',
   async (t) => {
     const cluster = await createCluster(quick);
     await cluster.waitForLeader();
@@ -184,7 +188,7 @@ test.serial(
 );
 
 test.serial(
-  'without a quorum a request fails within its time limit, and says so @slow',
+  'without a quorum, reads and writes fail with an error that mentions the quorum or the leader @slow',
   async (t) => {
     await using cluster = await createCluster(quick);
     await cluster.set('k', 1);
@@ -221,22 +225,25 @@ test.serial(
   },
 );
 
-soak('the full ring to a node that does not read pushes back, and says so', async (t) => {
-  await using cluster = await createCluster({ ...quick, entryBytesMax: 2 ** 14 });
-  const leader = await cluster.waitForLeader();
-  const node = cluster.nodes.find((id) => id !== leader) as string;
-  await cluster.pause(node);
+soak(
+  "reads that overflow a paused node's ring buffer time out with RAFT_OVERLOADED as the cause",
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, entryBytesMax: 2 ** 14 });
+    const leader = await cluster.waitForLeader();
+    const node = cluster.nodes.find((id) => id !== leader) as string;
+    await cluster.pause(node);
 
-  // 1,000 reads of a key of 1,000 bytes do not fit into a ring of 64 KiB.
-  const asked = Array.from({ length: 1000 }, () =>
-    cluster.get('k'.repeat(1000), { node, consistency: 'stale', timeoutMs: 500 }),
-  );
-  const results = await Promise.allSettled(asked);
+    // 1,000 reads of a key of 1,000 bytes do not fit into a ring of 64 KiB.
+    const asked = Array.from({ length: 1000 }, () =>
+      cluster.get('k'.repeat(1000), { node, consistency: 'stale', timeoutMs: 500 }),
+    );
+    const results = await Promise.allSettled(asked);
 
-  const errors = results.map((result) => (result as PromiseRejectedResult).reason as RaftError);
-  t.deepEqual([...new Set(errors.map(({ code }) => code))], ['RAFT_TIMEOUT']);
-  const causes = new Set(errors.map(({ cause }) => (cause as RaftError | undefined)?.code));
-  t.true(causes.has('RAFT_OVERLOADED'), [...causes].join());
-  cluster.resume(node);
-  t.is(await cluster.get('k', { node }), undefined);
-});
+    const errors = results.map((result) => (result as PromiseRejectedResult).reason as RaftError);
+    t.deepEqual([...new Set(errors.map(({ code }) => code))], ['RAFT_TIMEOUT']);
+    const causes = new Set(errors.map(({ cause }) => (cause as RaftError | undefined)?.code));
+    t.true(causes.has('RAFT_OVERLOADED'), [...causes].join());
+    cluster.resume(node);
+    t.is(await cluster.get('k', { node }), undefined);
+  },
+);

@@ -1,4 +1,4 @@
-/** `ttlMs` on a live cluster, while leaders change, the process restarts and the calendar jumps. */
+/** Tests `ttlMs` on a real cluster across leader changes, restarts and jumps of the wall clock. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { systemClock } from '../../../src/base/time/clock.js';
@@ -9,7 +9,7 @@ const patient = { requestTimeoutMs: 60_000 };
 const hourMs = 3_600_000;
 const stateMachine = new URL('../fixtures/calendar-machine.js', import.meta.url);
 
-/** Returns a function that sets how far the calendar of this thread is ahead. */
+/** Returns a function that sets how far this thread's wall clock is ahead. */
 function wallClockOf(t: ExecutionContext): (aheadMs: number) => void {
   const { now } = Date;
   t.teardown(() => void Object.assign(Date, { now }));
@@ -34,26 +34,29 @@ test.serial(
   },
 );
 
-test.serial('the time in which the store is closed counts, also for an export', async (t) => {
-  const [dataDir, path] = [directoryOf(t), join(directoryOf(t), 'export')];
-  const setWallClock = wallClockOf(t);
-  const keys = ['short', 'long'];
-  {
-    await using cluster = await createCluster({ ...patient, dataDir });
-    await cluster.set('short', 1, { ttlMs: hourMs });
-    await cluster.set('long', 2, { ttlMs: 3 * hourMs });
-    await cluster.exportSnapshot(path);
-  }
+test.serial(
+  'a TTL keeps running while the store is closed, and also inside an export',
+  async (t) => {
+    const [dataDir, path] = [directoryOf(t), join(directoryOf(t), 'export')];
+    const setWallClock = wallClockOf(t);
+    const keys = ['short', 'long'];
+    {
+      await using cluster = await createCluster({ ...patient, dataDir });
+      await cluster.set('short', 1, { ttlMs: hourMs });
+      await cluster.set('long', 2, { ttlMs: 3 * hourMs });
+      await cluster.exportSnapshot(path);
+    }
 
-  setWallClock(2 * hourMs);
+    setWallClock(2 * hourMs);
 
-  for (const options of [{ dataDir }, { restoreFrom: path }]) {
-    await using cluster = await createCluster({ ...patient, ...options });
-    t.deepEqual(await cluster.getMany(keys), [undefined, 2]);
-    const [leftMs = 0] = (await cluster.leases(await cluster.waitForLeader())).values();
-    t.is(Math.round(leftMs / hourMs), 1);
-  }
-});
+    for (const options of [{ dataDir }, { restoreFrom: path }]) {
+      await using cluster = await createCluster({ ...patient, ...options });
+      t.deepEqual(await cluster.getMany(keys), [undefined, 2]);
+      const [leftMs = 0] = (await cluster.leases(await cluster.waitForLeader())).values();
+      t.is(Math.round(leftMs / hourMs), 1);
+    }
+  },
+);
 
 test.serial('a wall clock correction expires no key, not even at the next start', async (t) => {
   const options = { ...patient, dataDir: directoryOf(t) };
@@ -90,20 +93,23 @@ test.serial(
   },
 );
 
-test.serial('a key whose deadline has long passed is not read from a dead cluster', async (t) => {
-  await using cluster = await createCluster(patient);
-  await cluster.set('token', 2, { ttlMs: hourMs });
-  await cluster.crash(cluster.nodes, { restart: false });
-  const peekIn = (aheadMs: number): unknown => {
-    const { nowMs } = systemClock;
-    systemClock.nowMs = () => nowMs() + aheadMs;
-    try {
-      return cluster.peek('token');
-    } finally {
-      systemClock.nowMs = nowMs;
-    }
-  };
+test.serial(
+  'with all nodes down, peek() of an expired key throws RAFT_TRY_GET instead of returning it',
+  async (t) => {
+    await using cluster = await createCluster(patient);
+    await cluster.set('token', 2, { ttlMs: hourMs });
+    await cluster.crash(cluster.nodes, { restart: false });
+    const peekIn = (aheadMs: number): unknown => {
+      const { nowMs } = systemClock;
+      systemClock.nowMs = () => nowMs() + aheadMs;
+      try {
+        return cluster.peek('token');
+      } finally {
+        systemClock.nowMs = nowMs;
+      }
+    };
 
-  t.is(peekIn(0), 2);
-  t.throws(() => peekIn(hourMs + 2), { code: 'RAFT_TRY_GET' });
-});
+    t.is(peekIn(0), 2);
+    t.throws(() => peekIn(hourMs + 2), { code: 'RAFT_TRY_GET' });
+  },
+);

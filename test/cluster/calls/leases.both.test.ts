@@ -1,4 +1,7 @@
-// What depends on a thread ends with it. So threads are the subject.
+/**
+ * Tests that a thread's locks and leased keys last as long as the thread: they survive while it is
+ * blocked, and are released when it dies.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
@@ -32,7 +35,7 @@ async function isGone(store: Store, key: string): Promise<void> {
   for await (const { changes } of watch) if (changes.at(-1)?.type === 'delete') return;
 }
 
-soak('a blocked thread keeps its lock for longer than the time of its lease', async (t) => {
+soak('a blocked thread keeps its lock and leased key beyond their ttlMs', async (t) => {
   await using cluster = await createCluster(quick);
   await holder(t, cluster, 100);
 
@@ -80,15 +83,18 @@ soak('locks and keys held by a thread of an earlier run expire with its lease', 
   t.false(lock.signal.aborted);
 });
 
-soak('a lock that nobody could release in time is free when the cluster is back', async (t) => {
-  await using cluster = await createCluster({ ...quick, requestTimeoutMs: 300 });
-  const lock = await cluster.lock('report');
-  const lost = cluster.nodes.slice(1);
-  await cluster.crash(lost, { restart: false });
+soak(
+  'a lock whose release timed out without a quorum is free once the quorum is back',
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, requestTimeoutMs: 300 });
+    const lock = await cluster.lock('report');
+    const lost = cluster.nodes.slice(1);
+    await cluster.crash(lost, { restart: false });
 
-  await t.throwsAsync(lock.release(), { code: 'RAFT_TIMEOUT' });
-  await cluster.restart(lost);
+    await t.throwsAsync(lock.release(), { code: 'RAFT_TIMEOUT' });
+    await cluster.restart(lost);
 
-  await using next = await cluster.lock('report');
-  t.true(next.token > lock.token);
-});
+    await using next = await cluster.lock('report');
+    t.true(next.token > lock.token);
+  },
+);

@@ -1,4 +1,4 @@
-// Locks of a cluster whose nodes fail. Threads are the subject.
+/** Tests locks on a real cluster under crashes, lost messages and heavy contention. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import test from 'ava';
@@ -17,28 +17,31 @@ test('a lock released while no node was reachable becomes free soon afterwards',
   t.true(next.token > lock.token);
 });
 
-test.serial('10,000 waiters get a lock in their order, for two writes each', async (t) => {
-  const calls = new Map<string, number>();
-  const count = (message: unknown): void => {
-    const { operation } = message as { readonly operation: string };
-    if (operation !== 'tickets') calls.set(operation, (calls.get(operation) ?? 0) + 1);
-  };
-  subscribe('tracing:balsa:call:start', count);
-  t.teardown(() => void unsubscribe('tracing:balsa:call:start', count));
-  await using cluster = await createCluster({ threads: 0, requestTimeoutMs: 120_000 });
-  const tokens: number[] = [];
+test.serial(
+  '10,000 waiters acquire a lock in FIFO order, at a cost of two writes each',
+  async (t) => {
+    const calls = new Map<string, number>();
+    const count = (message: unknown): void => {
+      const { operation } = message as { readonly operation: string };
+      if (operation !== 'tickets') calls.set(operation, (calls.get(operation) ?? 0) + 1);
+    };
+    subscribe('tracing:balsa:call:start', count);
+    t.teardown(() => void unsubscribe('tracing:balsa:call:start', count));
+    await using cluster = await createCluster({ threads: 0, requestTimeoutMs: 120_000 });
+    const tokens: number[] = [];
 
-  await Promise.all(
-    Array.from({ length: 10_000 }, async (_, at) => {
-      await using lock = await cluster.lock('x');
-      t.is(tokens.push(lock.token), at + 1);
-    }),
-  );
+    await Promise.all(
+      Array.from({ length: 10_000 }, async (_, at) => {
+        await using lock = await cluster.lock('x');
+        t.is(tokens.push(lock.token), at + 1);
+      }),
+    );
 
-  t.true(tokens.every((token, at) => token > (tokens[at - 1] ?? 0)));
-  t.deepEqual(Object.fromEntries(calls), { lock: 10_000, revoke: 10_000 });
-  t.deepEqual(await cluster.locks(), []);
-});
+    t.true(tokens.every((token, at) => token > (tokens[at - 1] ?? 0)));
+    t.deepEqual(Object.fromEntries(calls), { lock: 10_000, revoke: 10_000 });
+    t.deepEqual(await cluster.locks(), []);
+  },
+);
 
 test('a waiter and a holder discover a lock change on their own if its notification is lost', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
@@ -93,7 +96,7 @@ for (const method of ['lock', 'lease'] as const) {
   });
 }
 
-test('a lock without a time limit waits for a majority to come back', async (t) => {
+test('lock() without a timeout waits until a majority is available again', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 200 });
   const apart = cluster.link({ between: { from: 'nodes', to: 'nodes' }, lossRate: 1 });
   const waiting = cluster.lock('x');

@@ -1,4 +1,4 @@
-// Needs threads: what a whole cluster says to arguments that no type allows.
+/** Tests how the cluster's API handles arguments that its TypeScript types do not allow. */
 import test from 'ava';
 import { Supervisor } from '../../../src/actor/index.js';
 import { type Cluster, connect, createCluster, openStore } from '../../../src/index.js';
@@ -11,7 +11,7 @@ const throwing = (): never => {
 };
 const traps = { get: throwing, has: throwing, ownKeys: throwing };
 
-/** Each in the place of every argument and option. Some are right in some places. */
+/** Each value is passed as every argument and option below. Some are valid in some positions. */
 const oddValues: readonly unknown[] = [
   null,
   Symbol('x'),
@@ -72,7 +72,7 @@ const calls: Readonly<Record<string, Call>> = {
   historyPage: (_, odd) => historyPage(odd),
 };
 
-test.serial('whatever is handed in, an error of balsa has a code of balsa @slow', async (t) => {
+test.serial('every error caused by a wrongly typed argument has a RAFT_* code @slow', async (t) => {
   const cluster = await createCluster({ size: 1, requestTimeoutMs: 2_000 });
   const wrong: string[] = [];
   const pending: Promise<unknown>[] = [];
@@ -96,7 +96,7 @@ const refused = { code: 'RAFT_INVALID_OPTION' };
 const small = { size: 1, threads: 0 };
 
 test.serial(
-  'a URL, a promise or a map opens no store in memory, and changes no node',
+  'a URL, promise or Map passed in place of an options object fails with RAFT_INVALID_OPTION',
   async (t) => {
     await using cluster = await createCluster(small);
 
@@ -114,13 +114,16 @@ test.serial(
   },
 );
 
-test.serial('options and faults keep the fields that are getters of a class', async (t) => {
-  const options = withGetters({ size: 2, threads: 0, shared: false });
-  await using cluster = (await openStore(options)) as Cluster;
-  const between = { from: 'n1', to: 'n2', bothWays: true };
+test.serial(
+  'options and faults are read correctly from objects whose fields are class getters',
+  async (t) => {
+    const options = withGetters({ size: 2, threads: 0, shared: false });
+    await using cluster = (await openStore(options)) as Cluster;
+    const between = { from: 'n1', to: 'n2', bothWays: true };
 
-  const { effect } = cluster.link(withGetters({ lossRate: 1, between: withGetters(between) }));
+    const { effect } = cluster.link(withGetters({ lossRate: 1, between: withGetters(between) }));
 
-  t.deepEqual(cluster.nodes, ['n1', 'n2']);
-  t.deepEqual(effect, { kind: 'link', options: { lossRate: 1, between } });
-});
+    t.deepEqual(cluster.nodes, ['n1', 'n2']);
+    t.deepEqual(effect, { kind: 'link', options: { lossRate: 1, between } });
+  },
+);

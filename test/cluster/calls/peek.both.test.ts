@@ -1,5 +1,7 @@
-// Reads without messages. Threads are the subject: a reader looks into the memory of a node that
-// another thread changes, kills or leaves behind.
+/**
+ * Tests `peek()` and other reads from shared memory, while other threads change, kill or replace
+ * the node whose memory is being read.
+ */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
@@ -16,7 +18,7 @@ const quick = {
 };
 const tryGet = { code: 'RAFT_TRY_GET' };
 
-/** What a look at the key finds, or that it cannot be read now. */
+/** Returns the key's value from `peek()`, or 'unreadable' if it cannot be read now. */
 function glance(cluster: Cluster): unknown {
   try {
     return cluster.peek('count');
@@ -26,7 +28,7 @@ function glance(cluster: Cluster): unknown {
   }
 }
 
-/** Each ends when another leader may have taken over. The last step takes the fault back. */
+/** Each function injects a fault, and resolves to a function that heals it. */
 const faults: Readonly<Record<string, (cluster: Cluster) => Promise<() => unknown>>> = {
   'is killed': async (cluster) => {
     await cluster.crash(await cluster.waitForLeader());
@@ -36,7 +38,7 @@ const faults: Readonly<Record<string, (cluster: Cluster) => Promise<() => unknow
     const fault = cluster.isolate(await cluster.waitForLeader());
     return () => fault.release();
   },
-  'stands still': async (cluster) => {
+  'is paused': async (cluster) => {
     const paused = await cluster.pause(await cluster.waitForLeader());
     return () => cluster.resume(paused);
   },
@@ -47,7 +49,7 @@ const faults: Readonly<Record<string, (cluster: Cluster) => Promise<() => unknow
 };
 
 for (const [what, hurt] of Object.entries(faults)) {
-  soak(`no thread reads an old value when the leader ${what}`, async (t) => {
+  soak(`no thread reads a stale value when the leader ${what}`, async (t) => {
     await using cluster = await createCluster(quick);
     const words = new Int32Array(new SharedArrayBuffer(8));
     const workerData: PeekerData = { port: await cluster.port(), words };
@@ -83,7 +85,7 @@ for (const [what, hurt] of Object.entries(faults)) {
 }
 
 test.serial(
-  'without a leader, peek says so immediately and get waits for the next leader',
+  'without a leader, peek() throws RAFT_TRY_GET, while get() waits for the next leader',
   async (t) => {
     await using cluster = await createCluster({ ...quick, autostart: false });
     t.throws(() => cluster.peek('count'), tryGet);
@@ -102,7 +104,7 @@ test.serial(
   },
 );
 
-soak('what was on disk can be read without a message after a restart', async (t) => {
+soak('peek() can read data that was loaded from disk after a restart', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ ...quick, dataDir });
@@ -110,13 +112,13 @@ soak('what was on disk can be read without a message after a restart', async (t)
   }
   await using cluster = await createCluster({ ...quick, dataDir });
 
-  // The leader has answered this, so it may be read.
+  // After the leader has served this read, its memory is readable.
   await cluster.getMany(['count']);
 
   t.is(cluster.peek('count'), 7);
 });
 
-soak('a loop of reads lets the rest of its thread work', async (t) => {
+soak('a tight loop of reads does not starve the event loop', async (t) => {
   await using cluster = await createCluster({ size: 1 });
   for (const read of [
     () => cluster.get('is done'),

@@ -1,4 +1,7 @@
-/** `cluster.port` accepts options, and also works as a callback that receives other arguments. */
+/**
+ * Tests that `cluster.port()` accepts options, and also works as a callback that receives other
+ * arguments.
+ */
 import { EventEmitter } from 'node:events';
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';

@@ -1,4 +1,4 @@
-/** Calls that only the embedded store accepts, and values that cannot be read. */
+/** Tests calls that only the embedded store accepts, and values that cannot be decoded. */
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
@@ -6,7 +6,7 @@ import { EncodedValue } from '../../../src/protocol/value.js';
 import { all } from '../../api/suite/stage.js';
 import { directoryOf } from '../../support/directory.js';
 
-test('the empty key is a key like any other, and the first one', async (t) => {
+test('the empty key works in every kind of call, and sorts before all other keys', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const watch = cluster.watch({});
   await cluster.setMany([
@@ -30,7 +30,7 @@ test('the empty key is a key like any other, and the first one', async (t) => {
   t.is(await cluster.count(), 1);
 });
 
-test('the empty key survives a snapshot, also if it was deleted in between', async (t) => {
+test('the empty key survives an export and restore, even after it was deleted and set again', async (t) => {
   const file = join(directoryOf(t), 'backup');
   await using cluster = await createCluster({ size: 1, threads: 0 });
   await cluster.set('', 1);
@@ -56,7 +56,7 @@ test('setMany accepts as many keys as fit in a log entry, and rejects a larger c
   t.is(await cluster.count(), 50_000);
 });
 
-test('undefined reaches a custom machine as undefined', async (t) => {
+test('an undefined command or query reaches a custom state machine as undefined, not as null', async (t) => {
   const stateMachine = new URL('../fixtures/echo-machine.js', import.meta.url);
   await using cluster = await createCluster({ size: 1, threads: 0, stateMachine });
 

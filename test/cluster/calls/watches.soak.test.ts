@@ -1,4 +1,4 @@
-// Watches go on when a leader is lost, and end when the cluster closes. This needs real threads.
+/** Tests that watches on a real cluster survive the loss of a leader, and stop when it closes. */
 import test from 'ava';
 import { type Cluster, connect, createCluster, type RevisionChanges } from '../../../src/index.js';
 
@@ -8,7 +8,7 @@ const quick = {
   requestTimeoutMs: 60_000,
 };
 
-/** The values that a watch brings, up to and with `last`. */
+/** Collects a watch's values, up to and including `last`. */
 async function valuesOf(watch: AsyncIterable<RevisionChanges>, last: number): Promise<unknown[]> {
   const values: unknown[] = [];
   for await (const { changes } of watch) {
@@ -43,13 +43,13 @@ test.serial(
 );
 
 test.serial(
-  'a watch without changes outlives the history of the others, and a leader',
+  "a watch on an idle key survives the compaction of other keys' history, and leader crashes",
   async (t) => {
     await using cluster = await createCluster(quick);
     const first = cluster.watch('quiet').next();
     const values = valuesOf(cluster.watch('busy'), 100);
 
-    // Each time, both have an answer, because they have asked together.
+    // The two watches share their requests, so each response advances both.
     for (let n = 1; n < 100; n += 1) await cluster.set('busy', new Uint8Array(100_000));
     await cluster.set('busy', 100);
     t.is((await values).length, 100);
@@ -77,7 +77,7 @@ test.serial('closing a cluster terminates all of its active watches', async (t) 
   await cluster.set('n', 0);
   const { revision: since } = await cluster.set('n', 1);
   const watches = [cluster, client, handle].flatMap((store) => [
-    // One is in the middle of what it got, one waits, and one was never read.
+    // One watch is partly read, one is waiting for a change, and one was never read.
     store.watch('n', { since: since - 2 }),
     store.watch('n'),
     store.watch('n'),
@@ -96,20 +96,23 @@ test.serial('closing a cluster terminates all of its active watches', async (t) 
   for (const watch of watches) await watch.return?.();
 });
 
-test.serial('a watch at a node has a change only when that node has it', async (t) => {
-  await using cluster = await createCluster(quick);
-  await cluster.set('n', 0);
-  cluster.isolate('n3');
-  const atNode = valuesOf(cluster.watch('n', { node: 'n3' }), 1);
-  const atLeader = valuesOf(cluster.watch('n'), 2);
+test.serial(
+  'a watch pinned to an isolated node receives a change only after that node has caught up',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    await cluster.set('n', 0);
+    cluster.isolate('n3');
+    const atNode = valuesOf(cluster.watch('n', { node: 'n3' }), 1);
+    const atLeader = valuesOf(cluster.watch('n'), 2);
 
-  await cluster.set('n', 1);
-  await cluster.set('n', 2);
+    await cluster.set('n', 1);
+    await cluster.set('n', 2);
 
-  t.deepEqual(await Promise.race([atNode, atLeader]), [1, 2]);
-  cluster.heal();
-  t.deepEqual(await atNode, [1]);
-});
+    t.deepEqual(await Promise.race([atNode, atLeader]), [1, 2]);
+    cluster.heal();
+    t.deepEqual(await atNode, [1]);
+  },
+);
 
 test.serial('a watch pinned to a node terminates when that node dies', async (t) => {
   await using cluster = await createCluster(quick);

@@ -1,4 +1,7 @@
-/** Backups of a cluster that clients write to, and new clusters that begin with one. */
+/**
+ * Tests `exportSnapshot()`, which backs up a running cluster, and `restoreFrom`, which creates a
+ * new cluster from such a backup.
+ */
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +24,7 @@ async function fill(cluster: Cluster, name: string, keys = 200): Promise<void> {
   await Promise.all(entries.map(([key, value]) => cluster.set(key, value)));
 }
 
-/** Counts up from 0 by cas until told to end; every step is acknowledged before the next. */
+/** Increments a counter with cas, one acknowledged step at a time, until the signal aborts. */
 async function countUp(cluster: Cluster, signal: AbortSignal): Promise<number> {
   await using client = await connect(await cluster.port());
   let count = 0;
@@ -36,7 +39,7 @@ async function countUp(cluster: Cluster, signal: AbortSignal): Promise<number> {
 for (const kind of ['memory', 'disk'] as const) {
   const register = kind === 'memory' ? test.serial : soak;
   register(
-    `in ${kind}, a cluster that serves is exported and restored into one of another size`,
+    `a cluster under load is exported and restored into one of a different size (${kind})`,
     async (t) => {
       const directory = directoryOf(t);
       const file = join(directory, 'backup');
@@ -84,36 +87,42 @@ for (const kind of ['memory', 'disk'] as const) {
   );
 }
 
-test.serial('an export has what was acknowledged before it, whoever leads now', async (t) => {
-  await using cluster = await createCluster({ ...small, threads: 0 });
-  const leader = await cluster.waitForLeader();
-  const next = cluster.nodes.find((id) => id !== leader) as string;
-  const written = await cluster.set('k', 'v');
-  await cluster.transferLeadership(next);
+test.serial(
+  'an export right after a leader change contains every acknowledged write',
+  async (t) => {
+    await using cluster = await createCluster({ ...small, threads: 0 });
+    const leader = await cluster.waitForLeader();
+    const next = cluster.nodes.find((id) => id !== leader) as string;
+    const written = await cluster.set('k', 'v');
+    await cluster.transferLeadership(next);
 
-  const { index } = await cluster.exportSnapshot(join(directoryOf(t), 'backup'));
+    const { index } = await cluster.exportSnapshot(join(directoryOf(t), 'backup'));
 
-  t.true(index >= written.index, `${index} after ${written.index}`);
-});
+    t.true(index >= written.index, `${index} after ${written.index}`);
+  },
+);
 
-soak('writes in a restored cluster are not taken for those of older clients', async (t) => {
-  const file = join(directoryOf(t), 'backup');
-  {
-    await using cluster = await createCluster(small);
-    await fill(cluster, 'k');
-    await cluster.exportSnapshot(file);
-  }
-  await using heir = await createCluster({ ...small, restoreFrom: file });
+soak(
+  "new writes in a restored cluster are not mistaken for duplicates from the backup's clients",
+  async (t) => {
+    const file = join(directoryOf(t), 'backup');
+    {
+      await using cluster = await createCluster(small);
+      await fill(cluster, 'k');
+      await cluster.exportSnapshot(file);
+    }
+    await using heir = await createCluster({ ...small, restoreFrom: file });
 
-  // The first clients of both clusters number their writes alike.
-  await fill(heir, 'other');
+    // The first clients of both clusters number their writes alike.
+    await fill(heir, 'other');
 
-  t.deepEqual(await heir.getMany(['k199', 'other0', 'other199']), [
-    'value 199',
-    'value 0',
-    'value 199',
-  ]);
-});
+    t.deepEqual(await heir.getMany(['k199', 'other0', 'other199']), [
+      'value 199',
+      'value 0',
+      'value 199',
+    ]);
+  },
+);
 
 soak('a damaged, foreign or newer file does not bootstrap a cluster', async (t) => {
   const directory = directoryOf(t);
@@ -158,25 +167,28 @@ soak('a damaged, foreign or newer file does not bootstrap a cluster', async (t) 
   t.deepEqual(readdirSync(directory), ['backup']);
 });
 
-soak('nodes that have data are not given that of a backup', async (t) => {
-  const directory = directoryOf(t);
-  const [dataDir, restoreFrom] = [join(directory, 'data'), join(directory, 'backup')];
-  {
+soak(
+  "restoreFrom is rejected if a node's directory already contains data, and the data is kept",
+  async (t) => {
+    const directory = directoryOf(t);
+    const [dataDir, restoreFrom] = [join(directory, 'data'), join(directory, 'backup')];
+    {
+      await using cluster = await createCluster({ nodes: ['n3'], dataDir });
+      await cluster.set('k', 'of the cluster');
+      await cluster.exportSnapshot(restoreFrom);
+    }
+
+    const refused = createCluster({ dataDir, restoreFrom });
+
+    await t.throwsAsync(refused, {
+      code: 'RAFT_INVALID_OPTION',
+      message: /n3, because it already contains data\. Use a new directory/,
+    });
+    t.deepEqual(readdirSync(dataDir), ['n3'], 'no other directory was made');
     await using cluster = await createCluster({ nodes: ['n3'], dataDir });
-    await cluster.set('k', 'of the cluster');
-    await cluster.exportSnapshot(restoreFrom);
-  }
-
-  const refused = createCluster({ dataDir, restoreFrom });
-
-  await t.throwsAsync(refused, {
-    code: 'RAFT_INVALID_OPTION',
-    message: /n3, because it already contains data\. Use a new directory/,
-  });
-  t.deepEqual(readdirSync(dataDir), ['n3'], 'no other directory was made');
-  await using cluster = await createCluster({ nodes: ['n3'], dataDir });
-  t.is(await cluster.get('k'), 'of the cluster');
-});
+    t.is(await cluster.get('k'), 'of the cluster');
+  },
+);
 
 soak('an export that is aborted while it is written leaves no file', async (t) => {
   const directory = directoryOf(t);
@@ -227,7 +239,7 @@ soak('an export terminates even if the leader hangs, and leaves nothing behind',
   await t.throwsAsync(late, { code: 'RAFT_TIMEOUT' });
 
   writeFileSync(goOn, '');
-  // That it is to give up comes to the node by another way than what is submitted.
+  // The cancellation reaches the node on a different channel than submitted commands.
   do await cluster.submit(1, { timeoutMs: 60_000 });
   while (readdirSync(directory).length > 0);
   await cluster.exportSnapshot(file);
@@ -239,7 +251,7 @@ soak(
   async (t) => {
     const directory = directoryOf(t);
     await using cluster = await createCluster({ ...small, size: 1 });
-    // The number of no process: beyond what a system gives.
+    // A process id above the system's maximum, so that no such process exists.
     const left = markedName('backup.part').replace(/~\d+~/, '~4194305~');
     const [underWay, other] = [markedName('backup.part'), 'backup.part'];
     for (const name of [left, underWay, other]) writeFileSync(join(directory, name), '');
@@ -250,23 +262,28 @@ soak(
   },
 );
 
-soak('an export that cannot be written fails alone: its node goes on', async (t) => {
-  const directory = directoryOf(t);
-  await using cluster = await createCluster(small);
-  await fill(cluster, 'k');
+soak(
+  'an export to an invalid path fails without affecting the node, and a later export succeeds',
+  async (t) => {
+    const directory = directoryOf(t);
+    await using cluster = await createCluster(small);
+    await fill(cluster, 'k');
 
-  const nowhere = cluster.exportSnapshot(join(directory, 'missing', 'backup'));
+    const nowhere = cluster.exportSnapshot(join(directory, 'missing', 'backup'));
 
-  await t.throwsAsync(nowhere, { code: 'RAFT_STORAGE_FAILED' });
-  t.deepEqual(readdirSync(directory), []);
-  await t.throwsAsync(cluster.exportSnapshot('x', { timeoutMs: 0 }), {
-    code: 'RAFT_INVALID_OPTION',
-  });
-  await t.throwsAsync(cluster.exportSnapshot(''), { code: 'RAFT_INVALID_OPTION' });
-  await t.throwsAsync(cluster.exportSnapshot(undefined as never), { code: 'RAFT_INVALID_OPTION' });
-  await cluster.exportSnapshot(join(directory, 'backup'));
-  t.true(existsSync(join(directory, 'backup')));
-});
+    await t.throwsAsync(nowhere, { code: 'RAFT_STORAGE_FAILED' });
+    t.deepEqual(readdirSync(directory), []);
+    await t.throwsAsync(cluster.exportSnapshot('x', { timeoutMs: 0 }), {
+      code: 'RAFT_INVALID_OPTION',
+    });
+    await t.throwsAsync(cluster.exportSnapshot(''), { code: 'RAFT_INVALID_OPTION' });
+    await t.throwsAsync(cluster.exportSnapshot(undefined as never), {
+      code: 'RAFT_INVALID_OPTION',
+    });
+    await cluster.exportSnapshot(join(directory, 'backup'));
+    t.true(existsSync(join(directory, 'backup')));
+  },
+);
 
 soak('an export works when no node can write its own snapshot', async (t) => {
   const restoreFrom = join(directoryOf(t), 'backup');

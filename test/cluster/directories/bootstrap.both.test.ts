@@ -1,6 +1,7 @@
 /**
- * The power fails while directories are founded or rebuilt: at every write, in three ways.
- * Afterwards the node knows everything that it must know, or it does not start.
+ * Tests power failures and disk errors while node directories are created, restored or rebuilt. The
+ * power fails at every write, with none, some or all of the unsynced data surviving. Afterwards, a
+ * node must either have all of its data or not start.
  */
 import { readdirSync } from 'node:fs';
 import type { RaftError } from '../../../src/base/errors.js';
@@ -34,7 +35,7 @@ function openAll(disk: FileSystem): NodeDirectories {
   return found;
 }
 
-/** Every state of the disk while `action` runs, as a loss of power leaves it. */
+/** Yields every state in which a power failure during `action` could leave the disk. */
 function* cutsDuring(disk: SimulatedDisk, action: () => void): Generator<SimulatedDisk> {
   const states: SimulatedDisk[] = [disk.clone()];
   disk.onChange = () => states.push(disk.clone());
@@ -54,7 +55,7 @@ function refusalsIn(disk: SimulatedDisk): (string | undefined)[] {
   return Object.keys(directories).map((node) => found.of(node)?.refusal?.code);
 }
 
-test('power lost at any write of a founding: the next start finishes it @slow', (t) => {
+test('after a power failure at any write during bootstrap, the next start completes the bootstrap @slow', (t) => {
   let cuts = 0;
   const disk = new SimulatedDisk();
 
@@ -66,7 +67,7 @@ test('power lost at any write of a founding: the next start finishes it @slow', 
   t.true(cuts > 150, `${cuts} cuts`);
 });
 
-/** A disk that knows how many of its files are open. */
+/** A disk that tracks which of its files are open. */
 class CountingDisk extends SimulatedDisk {
   readonly opened = new Set<OpenFile>();
 
@@ -129,7 +130,7 @@ function restoreAll(disk: FileSystem, fill: number): void {
   for (const _ of restoreDirectories(backup, cluster, onDisk(disk)));
 }
 
-/** What the nodes begin with: the byte that their snapshots are full of, 0 without a snapshot. */
+/** Describes the nodes' initial state: snapshot fill byte (0 if none), last index and term. */
 function beginningOf(disk: SimulatedDisk): string {
   const found = openAll(disk);
   const beginnings = Object.keys(directories).map((node) => {
@@ -144,7 +145,7 @@ function beginningOf(disk: SimulatedDisk): string {
 }
 
 soak(
-  'power lost at any write of a restore: all nodes have the state, or no cluster begins',
+  'after a power failure at any write during a restore, either all nodes have the backup or none does',
   (t) => {
     const disk = new SimulatedDisk();
     const outcomes = new Set<string>();
@@ -209,7 +210,7 @@ for (const [what, spoil] of [
   ['damaged', (disk: SimulatedDisk) => disk.damage('/d/n2/0000000001.wal', 400, 1)],
 ] as const) {
   soak(
-    `power lost at any write while a ${what} node is rebuilt: it serves whole or not at all`,
+    `after a power failure at any write while a ${what} node is rebuilt, it is complete or does not start`,
     (t) => {
       const disk = ranCluster();
       spoil(disk);
@@ -235,7 +236,7 @@ function removeAll(disk: SimulatedDisk, directory: string): void {
   disk.syncDirectory(directory);
 }
 
-/** What a cluster that starts says of n2: `whole`, or why it does not serve. */
+/** Returns `whole` if n2 has all of its data at startup, or else why it cannot serve. */
 function stateOfSecond(disk: SimulatedDisk): string {
   const found = openAll(disk);
   const { directory = '', directoryId = 0, refusal } = found.of('n2') ?? {};
@@ -243,7 +244,7 @@ function stateOfSecond(disk: SimulatedDisk): string {
   try {
     const options = { ...onDisk(disk), directory, directoryId, mustExist: true };
     const { hardState, lastIndex, snapshotIndex } = openFileStorage(options).log;
-    // Its own vote in term 4 is forgotten: a term that nobody has voted in comes after all others.
+    // The vote in term 4 is lost. The rebuilt node starts one term after the other nodes.
     const isWhole = lastIndex === 60 && snapshotIndex === 40 && hardState.currentTerm === 4;
     return isWhole ? 'whole' : `entries to ${lastIndex}, term ${hardState.currentTerm}`;
   } catch (error) {
@@ -251,7 +252,7 @@ function stateOfSecond(disk: SimulatedDisk): string {
   }
 }
 
-test('a close during a retry leaves the directory unlocked', async (t) => {
+test('closing NodeDirectories during a retry leaves the directory unlocked', async (t) => {
   const n1 = directoryOf(t);
   const found = new NodeDirectories({ directories: { n1 }, newClusterId: 'abc' });
   await found.open();

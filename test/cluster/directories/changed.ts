@@ -1,10 +1,10 @@
-/** Clusters on disk whose members have changed, for the tests of directories and of commands. */
+/** Helpers for testing data directories whose cluster has had membership changes. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
 
-/** One thread starts fastest, and a machine under load gets its time. */
+/** A single thread starts fastest, and the long timeout allows for a busy machine. */
 export const patient = { threads: 1, requestTimeoutMs: 60_000 } as const;
 
 /** Opens a cluster, lets `use` work with it, and closes it. */

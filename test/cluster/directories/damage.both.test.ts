@@ -1,6 +1,7 @@
 /**
- * Parts of a directory are lost, old, copied or unreadable, at any step of a change of members.
- * It opens with every acknowledged write, or is refused with advice, and the advice works.
+ * Tests data directories in which random parts are lost, outdated, copied or unreadable, at any
+ * step of a membership change. The directory must either open with every acknowledged write, or
+ * fail with advice that works when it is followed.
  */
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +22,7 @@ import {
   scripts,
 } from './damage/history.js';
 
-/** What the damage has left, apart from what balsa makes of it. */
+/** Determines what survived the damage, independently of what balsa reports. */
 function factsOf({ folders, named }: History, step: Step, files: Files) {
   const isAsBefore = (path: string): boolean =>
     files.has(path) && files.get(path) === step.files.get(path);
@@ -30,7 +31,7 @@ function factsOf({ folders, named }: History, step: Step, files: Files) {
   const isWhole = (id: string): boolean =>
     ['identity.json', '0000000001.wal'].every((name) => isAsBefore(`${folders[id]}/${name}`));
   return {
-    /** A voter has all writes, and the options still lead to it. */
+    /** Whether an intact voter exists that the options still lead to. */
     hasWitness: step.voters.some((id) => isWhole(id) && isInSight(id)),
     hasTrace: [...files.keys()].some((path) => named.some((one) => path.startsWith(`${one}/`))),
   };
@@ -42,7 +43,9 @@ function recover({ options: { dataDir } }: History) {
   return balsaHere(['member', 'recover', ...where, '--accept-data-loss']);
 }
 
-/** Follows the advice of a refusal. `undefined`: it ends with the advice to restore a backup. */
+/**
+ * Opens the cluster, following any error's advice. Returns `undefined` if told to restore a backup.
+ */
 async function openAnyway(history: History, story: string[]): Promise<Cluster | undefined> {
   const refusal: Cluster | RaftError = await createCluster(history.options).catch((error) => error);
   if (!(refusal instanceof Error)) return refusal;
@@ -100,7 +103,7 @@ async function trySeed(t: ExecutionContext, history: History, seed: number, stor
 
 for (const [name, script] of Object.entries(scripts)) {
   sized(
-    `damage opens whole, or has advice that works, in a cluster that ${name} @slow`,
+    `a damaged directory opens with all writes or gives working advice, for a cluster that ${name} @slow`,
     async (t) => {
       const history = await historyOf(script, directoryOf(t));
 

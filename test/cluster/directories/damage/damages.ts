@@ -1,4 +1,6 @@
-/** What operations and disks do to the files of a closed cluster. */
+/**
+ * Applies random damage, of the kinds that operators and disks cause, to a closed cluster's files.
+ */
 import type { Prng } from '../../../../src/base/prng.js';
 import type { Files, History } from './history.js';
 

@@ -1,4 +1,7 @@
-/** The files of a real cluster at each step of its changes of members, as a kill would leave them. */
+/**
+ * Records a real cluster's files at each step of its membership changes, as a kill would leave
+ * them.
+ */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -104,7 +107,10 @@ export async function historyOf(script: Script, root: string): Promise<History> 
 
 const nodeFile = /^(?:\d+\.wal|.*\.snapshot|identity\.json|members\.json)$/;
 
-/** A file that equals one of `earlier` shares its memory. A thread of the pool may remove one. */
+/**
+ * Reads the files, sharing the memory of those equal to `earlier`. A file may be deleted
+ * concurrently.
+ */
 function filesIn(root: string, isWanted: (name: string) => boolean, earlier?: Files): Files {
   const files: Files = new Map();
   try {
@@ -121,7 +127,7 @@ function filesIn(root: string, isWanted: (name: string) => boolean, earlier?: Fi
   return files;
 }
 
-/** The root gets these files, and no others. */
+/** Replaces the contents of `root` with exactly these files. */
 export function putFiles(root: string, files: Files): void {
   for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true });
   for (const [path, bytes] of files) {
