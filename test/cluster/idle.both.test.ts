@@ -1,4 +1,7 @@
-/** A cluster does nothing while nobody uses it. */
+/**
+ * Tests quiescence: an idle cluster sends no heartbeats and its nodes do no work, but it still
+ * responds to calls and faults.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Cluster } from '../../src/index.js';
@@ -9,20 +12,23 @@ import { quiescence } from './quiescence.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
-test.serial('an idle cluster makes no turns, and serves the next call', async (t) => {
-  await using cluster = await createCluster(quick);
-  await cluster.set('k', 1);
-  const { currentTerm } = cluster.status();
+test.serial(
+  'an idle cluster becomes quiescent, and serves the next call without an election',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    await cluster.set('k', 1);
+    const { currentTerm } = cluster.status();
 
-  await quiescence(cluster);
+    await quiescence(cluster);
 
-  t.is(await cluster.get('k'), 1);
-  t.is(await cluster.get('k', { node: 'n3', consistency: 'stale' }), 1);
-  await quiescence(cluster);
-  t.is(cluster.status().currentTerm, currentTerm);
-});
+    t.is(await cluster.get('k'), 1);
+    t.is(await cluster.get('k', { node: 'n3', consistency: 'stale' }), 1);
+    await quiescence(cluster);
+    t.is(cluster.status().currentTerm, currentTerm);
+  },
+);
 
-soak('a cluster whose members have changed makes no turns either', async (t) => {
+soak('a cluster becomes quiescent after membership changes', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.replaceNode('leader');
   await cluster.addNode('reader', { learner: true });
@@ -51,16 +57,19 @@ for (const [how, hurt] of [
   });
 }
 
-soak('a thread that was killed with open calls keeps nobody awake', async (t) => {
-  await using cluster = await createCluster(quick);
-  const worker = new Worker(new URL('fixtures/dies-with-client.js', import.meta.url), {
-    workerData: await cluster.port(),
-  });
-  t.deepEqual(await once(worker, 'message'), ['written']);
-  await worker.terminate();
+soak(
+  'a client thread that was killed with calls in flight does not prevent quiescence',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    const worker = new Worker(new URL('fixtures/dies-with-client.js', import.meta.url), {
+      workerData: await cluster.port(),
+    });
+    t.deepEqual(await once(worker, 'message'), ['written']);
+    await worker.terminate();
 
-  await t.notThrowsAsync(quiescence(cluster));
-});
+    await t.notThrowsAsync(quiescence(cluster));
+  },
+);
 
 soak('a cluster is quiescent again when a fault is healed and a node is back', async (t) => {
   await using cluster = await createCluster(quick);
@@ -74,19 +83,22 @@ soak('a cluster is quiescent again when a fault is healed and a node is back', a
   t.is(await cluster.get('k'), 2);
 });
 
-// The check must come in one turn with a message of the leader, so many clusters try it.
-soak('a disk that fails in the check of an idle node does not end the process', async (t) => {
-  const shrink = async () => {
-    const options = { threads: 0, requestTimeoutMs: 60_000, dataDir: directoryOf(t) };
-    await using cluster = await createCluster(options);
-    await cluster.set('a', 1);
-    await cluster.waitForConverged({ timeoutMs: 60_000 });
-    const leader = await cluster.waitForLeader();
-    const failing = cluster.nodes.find((id) => id !== leader);
-    await cluster.disk(failing, { fullChance: 1 });
-    await quiescence(cluster);
+// The disk check must coincide with a message from the leader, so this tries many clusters.
+soak(
+  "a disk failure during an idle node's periodic check does not crash the process",
+  async (t) => {
+    const shrink = async () => {
+      const options = { threads: 0, requestTimeoutMs: 60_000, dataDir: directoryOf(t) };
+      await using cluster = await createCluster(options);
+      await cluster.set('a', 1);
+      await cluster.waitForConverged({ timeoutMs: 60_000 });
+      const leader = await cluster.waitForLeader();
+      const failing = cluster.nodes.find((id) => id !== leader);
+      await cluster.disk(failing, { fullChance: 1 });
+      await quiescence(cluster);
 
-    t.false((await cluster.resize(2)).includes(failing));
-  };
-  for (let wave = 0; wave < 10; wave += 1) await Promise.all([shrink(), shrink(), shrink()]);
-});
+      t.false((await cluster.resize(2)).includes(failing));
+    };
+    for (let wave = 0; wave < 10; wave += 1) await Promise.all([shrink(), shrink(), shrink()]);
+  },
+);

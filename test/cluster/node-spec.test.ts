@@ -1,3 +1,4 @@
+/** Tests the settings that are derived from a cluster's options, such as the ring buffer size. */
 import test from 'ava';
 import { allocateLink } from '../../src/actor/mailbox/link.js';
 import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
@@ -11,7 +12,7 @@ import type { NodeRecord } from '../../src/replica/node/node-record.js';
 import { encodeMessage } from '../../src/replica/wire.js';
 
 for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {
-  test(`the largest append fits into the ring, with entries of ${entryBytesMax}`, (t) => {
+  test(`the largest AppendEntries message fits into the ring buffer (entryBytesMax: ${entryBytesMax})`, (t) => {
     const options = resolveOptions({ entryBytesMax, logBytesMax: 16 * entryBytesMax });
     const node = { id: 'n1', actor: 1, slot: 0, memory: {} } as MemberNode;
     const table = createMemberTable([node]);
@@ -26,7 +27,8 @@ for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {
       undefined,
       1,
     );
-    // All that may be under way in one message: most of it in no-ops of leaders that came and went.
+    // The largest possible message: the maximum number of entries, mostly no-ops from different
+    // terms.
     const { inflightEntriesMax: count = 1024, appendBytesMax = 0 } = raft;
     const entries = Array.from({ length: count }, (_, at) => ({
       index: at + 1,
@@ -60,7 +62,7 @@ for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {
   });
 }
 
-test('the nodes of a cluster may be a number', (t) => {
+test('the nodes option accepts a number, and generates that many node names', (t) => {
   t.deepEqual(resolveOptions({ nodes: 2 }).nodes, ['n1', 'n2']);
   t.is(resolveOptions({ nodes: 2 }).size, 2);
 });

@@ -1,4 +1,7 @@
-// What a program and its operator see of a live cluster, without asking its nodes.
+/**
+ * Tests what a running cluster exposes for monitoring: metrics, diagnostics channels and debug
+ * output.
+ */
 import { execFile } from 'node:child_process';
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel';
 import { existsSync } from 'node:fs';
@@ -9,23 +12,30 @@ import { type ClusterEvent, createCluster } from '../../src/index.js';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
-test.serial('the metrics follow the text format of Prometheus', async (t) => {
-  await using cluster = await createCluster({ name: 'a "b"\\\n', nodes: ['n1', 'n2'], threads: 0 });
-  await cluster.set('k', 1);
+test.serial(
+  'prometheus() returns valid Prometheus text format, with escaped label values',
+  async (t) => {
+    await using cluster = await createCluster({
+      name: 'a "b"\\\n',
+      nodes: ['n1', 'n2'],
+      threads: 0,
+    });
+    await cluster.set('k', 1);
 
-  const text = await cluster.prometheus();
+    const text = await cluster.prometheus();
 
-  const types = new Map<string, string>();
-  for (const line of text.trimEnd().split('\n')) {
-    const [, kind, about = '', rest = ''] = /^# (HELP|TYPE) (\w+) (.+)$/.exec(line) ?? [];
-    if (kind === 'TYPE') types.set(about, rest);
-    if (kind !== undefined) continue;
-    const sample = /^(\w+)\{((?:[a-z]+="(?:[^"\\]|\\["\\n])*",?)+)\} (-?[\d.]+)$/.exec(line);
-    t.is(types.get(sample?.[1] ?? ''), line.includes('_total{') ? 'counter' : 'gauge', line);
-  }
-  t.true(text.includes('balsa_has_leader{cluster="a \\"b\\"\\\\\\n"} 1\n'));
-  t.regex(text, /^balsa_node_commands_applied_total\{.*node="n1"\} [1-9]/m);
-});
+    const types = new Map<string, string>();
+    for (const line of text.trimEnd().split('\n')) {
+      const [, kind, about = '', rest = ''] = /^# (HELP|TYPE) (\w+) (.+)$/.exec(line) ?? [];
+      if (kind === 'TYPE') types.set(about, rest);
+      if (kind !== undefined) continue;
+      const sample = /^(\w+)\{((?:[a-z]+="(?:[^"\\]|\\["\\n])*",?)+)\} (-?[\d.]+)$/.exec(line);
+      t.is(types.get(sample?.[1] ?? ''), line.includes('_total{') ? 'counter' : 'gauge', line);
+    }
+    t.true(text.includes('balsa_has_leader{cluster="a \\"b\\"\\\\\\n"} 1\n'));
+    t.regex(text, /^balsa_node_commands_applied_total\{.*node="n1"\} [1-9]/m);
+  },
+);
 
 test.serial('events and calls are published on diagnostics_channel', async (t) => {
   const events: { readonly event: ClusterEvent }[] = [];
@@ -87,7 +97,7 @@ test.serial('console.log shows a cluster and a client in a few lines', async (t)
   t.is(inspect(cluster), 'Cluster orders (closed)');
 });
 
-test.serial('the leader knows how long each lease lasts', async (t) => {
+test.serial('leases() reports the remaining time of each lease', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const lease = await cluster.lease({ ttlMs: 70_000 });
   await cluster.set('k', 1, { ttlMs: 80_000 });
@@ -98,11 +108,11 @@ test.serial('the leader knows how long each lease lasts', async (t) => {
   t.deepEqual([...leases.keys()], [lease.id, leaseId]);
   t.is(leases.get(lease.id), 70_000);
   const leftMs = leases.get(leaseId) ?? 0;
-  // A tick more, so that the key lives its whole time.
+  // The deadline includes one extra tick, so that the key never expires early.
   t.true(leftMs > 0 && leftMs <= 80_000 + cluster.options.tickMs, `${leftMs}`);
 });
 
-test.serial('turns() reports a save, and how late the event loop was', async (t) => {
+test.serial('turns() reports when a snapshot was saved, and the event-loop delay', async (t) => {
   await using cluster = await createCluster({ size: 1, checkpointBytes: 2 ** 20 });
   await cluster.turns('n1');
   const value = new Uint8Array(100_000);

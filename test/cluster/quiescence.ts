@@ -1,4 +1,7 @@
-/** A cluster has no event for its quiescence, so this watches the turns of its nodes. */
+/**
+ * Waits until a cluster is quiescent (idle, without heartbeats). There is no event for this, so it
+ * polls how often each node has read its mailbox.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../../src/index.js';
 
@@ -13,8 +16,8 @@ async function turnsOf(cluster: Cluster): Promise<number[]> {
 }
 
 /**
- * Resolves when no node has done a turn for as long as several heartbeats take, except for the one
- * that a question causes. Rejects if that never happens.
+ * Resolves once no node has done any work for several heartbeat intervals, apart from responding to
+ * the poll. Rejects if that never happens.
  */
 export async function quiescence(cluster: Cluster): Promise<void> {
   let turns = await turnsOf(cluster);

@@ -1,9 +1,11 @@
-/** The start of a cluster whose nodes have a long log to apply. */
+/**
+ * Tests `waitForReplay()`, which delays a cluster's startup while the leader applies a long log.
+ */
 import test from 'ava';
 import type { Clock } from '../../src/base/time/clock.js';
 import { waitForReplay } from '../../src/cluster/replay-wait.js';
 
-/** Its timers come at once. */
+/** A clock whose timers fire immediately. */
 const clock = {
   setTimer: (_: number, callback: () => void) => {
     queueMicrotask(callback);
@@ -23,14 +25,14 @@ async function appliedAtEnd(log: { logBytes: number; stopsAt: number }): Promise
   return lastApplied;
 }
 
-test('a start waits for a long log, for as long as the leader goes on', async (t) => {
+test('startup waits until a long log is applied, as long as the leader makes progress', async (t) => {
   t.is(await appliedAtEnd({ logBytes: 2 ** 28, stopsAt: 9_000 }), 5_000);
 });
 
-test('a start does not wait for a short log', async (t) => {
+test('startup does not wait for a short log', async (t) => {
   t.is(await appliedAtEnd({ logBytes: 2 ** 20, stopsAt: 9_000 }), 1);
 });
 
-test('a start does not wait for ever for nodes that stand still', async (t) => {
+test('startup stops waiting if the leader makes no progress', async (t) => {
   t.is(await appliedAtEnd({ logBytes: 2 ** 28, stopsAt: 100 }), 100);
 });

@@ -1,4 +1,7 @@
-/** A cluster shares no mutable object with its caller. */
+/**
+ * Tests that a cluster is not affected when the caller mutates an object that it passed or
+ * received.
+ */
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
 import { virtually } from '../features/queue/helpers.js';
@@ -11,20 +14,23 @@ test.serial('modifying the array of cluster.nodes does not affect the cluster', 
   t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3']);
 });
 
-test.serial('has keeps its options when a delayed read has to ask a node @slow', async (t) => {
-  await using cluster = await createCluster({ threads: 0 });
-  const { revision } = await cluster.set('other', 0);
-  await cluster.set('a', 1);
-  await cluster.crash(cluster.nodes, { restart: false });
-  const options = { timeoutMs: 60_000 };
+test.serial(
+  'mutating the options after calling has() does not affect a read that is still pending @slow',
+  async (t) => {
+    await using cluster = await createCluster({ threads: 0 });
+    const { revision } = await cluster.set('other', 0);
+    await cluster.set('a', 1);
+    await cluster.crash(cluster.nodes, { restart: false });
+    const options = { timeoutMs: 60_000 };
 
-  // So many reads exceed the budget of one turn, and the last ones find no leader in memory.
-  const reads = Array.from({ length: 5_000 }, () => cluster.has('a', options));
-  options.revision = revision;
-  await cluster.restart(cluster.nodes);
+    // This many reads exceed the read budget, so the last ones are delayed and must ask a node.
+    const reads = Array.from({ length: 5_000 }, () => cluster.has('a', options));
+    options.revision = revision;
+    await cluster.restart(cluster.nodes);
 
-  t.false((await Promise.all(reads)).includes(false));
-});
+    t.false((await Promise.all(reads)).includes(false));
+  },
+);
 
 test.serial('modifying the array of sim.cluster.nodes does not affect the simulation', (t) =>
   virtually(({ sim }) => {

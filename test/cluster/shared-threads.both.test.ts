@@ -1,4 +1,6 @@
-// This tests threads that several nodes share.
+/**
+ * Tests the `threads` option, with which nodes share a worker thread or run on the caller's thread.
+ */
 
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -12,27 +14,30 @@ import { soak, test } from '../support/soak.js';
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
 for (const threads of [0, 1]) {
-  const where = threads === 0 ? 'on the thread of the caller' : 'on one thread';
+  const where = threads === 0 ? "on the caller's thread" : 'on one thread';
 
-  test.serial(`${where}, pause and crash hurt one node, and its memory survives`, async (t) => {
-    await using cluster = await createCluster({ ...quick, threads });
-    await cluster.set('k', 1);
-    const [first] = await cluster.pause(await cluster.waitForLeader());
-    const before = cluster.status().nodes.find(({ id }) => id === first);
+  test.serial(
+    `${where}, pause and crash affect only one node, which catches up afterwards`,
+    async (t) => {
+      await using cluster = await createCluster({ ...quick, threads });
+      await cluster.set('k', 1);
+      const [first] = await cluster.pause(await cluster.waitForLeader());
+      const before = cluster.status().nodes.find(({ id }) => id === first);
 
-    await cluster.set('k', 2);
+      await cluster.set('k', 2);
 
-    t.not(cluster.leaderId, first);
-    const { lastApplied } = cluster.status().nodes.find(({ id }) => id === first) ?? {};
-    t.is(lastApplied, before?.lastApplied, 'a paused node does nothing');
-    cluster.resume(first as string);
-    await cluster.waitForConverged();
-    const [second] = await cluster.crash(await cluster.waitForLeader(), { restart: false });
-    await cluster.set('k', 3);
-    await cluster.restart(second as string);
-    await cluster.waitForConverged();
-    t.is(await cluster.get('k', { node: second as string, consistency: 'stale' }), 3);
-  });
+      t.not(cluster.leaderId, first);
+      const { lastApplied } = cluster.status().nodes.find(({ id }) => id === first) ?? {};
+      t.is(lastApplied, before?.lastApplied, 'a paused node does nothing');
+      cluster.resume(first as string);
+      await cluster.waitForConverged();
+      const [second] = await cluster.crash(await cluster.waitForLeader(), { restart: false });
+      await cluster.set('k', 3);
+      await cluster.restart(second as string);
+      await cluster.waitForConverged();
+      t.is(await cluster.get('k', { node: second as string, consistency: 'stale' }), 3);
+    },
+  );
 
   soak(`${where}, all nodes can die simultaneously without losing data`, async (t) => {
     await using cluster = await createCluster({ ...quick, threads });
@@ -43,43 +48,49 @@ for (const threads of [0, 1]) {
     }
   });
 
-  soak(`${where}, what was acknowledged on disk is there after every end`, async (t) => {
-    const options = { ...quick, threads, dataDir: directoryOf(t) };
-    const reopened = async (use: (cluster: Cluster) => Promise<void>): Promise<void> => {
-      await using cluster = await createCluster(options);
-      await use(cluster);
-    };
-    await reopened(async (cluster) => {
-      await cluster.set('a', 1);
-      await cluster.crash(await cluster.waitForLeader());
-      await cluster.set('b', 2);
-    });
-    await reopened(async (cluster) => {
-      t.deepEqual(await cluster.getMany(['a', 'b']), [1, 2]);
-      const [leader] = await cluster.disk('leader', { errorChance: 1 });
-      await cluster.set('c', 3);
-      t.not(cluster.leaderId, leader, 'a node whose disk fails is ended');
-    });
-  });
+  soak(
+    `${where}, writes on disk survive a crash and a reopen, and a leader with a failing disk is replaced`,
+    async (t) => {
+      const options = { ...quick, threads, dataDir: directoryOf(t) };
+      const reopened = async (use: (cluster: Cluster) => Promise<void>): Promise<void> => {
+        await using cluster = await createCluster(options);
+        await use(cluster);
+      };
+      await reopened(async (cluster) => {
+        await cluster.set('a', 1);
+        await cluster.crash(await cluster.waitForLeader());
+        await cluster.set('b', 2);
+      });
+      await reopened(async (cluster) => {
+        t.deepEqual(await cluster.getMany(['a', 'b']), [1, 2]);
+        const [leader] = await cluster.disk('leader', { errorChance: 1 });
+        await cluster.set('c', 3);
+        t.not(cluster.leaderId, leader, 'a node whose disk fails is ended');
+      });
+    },
+  );
 
-  soak(`${where}, a state machine of one's own runs`, async (t) => {
+  soak(`${where}, a custom state machine applies commands`, async (t) => {
     const stateMachine = new URL('./fixtures/ledger-machine.js', import.meta.url);
     await using cluster = await createCluster({ ...quick, threads, stateMachine });
 
     t.like(await cluster.submit({ kind: 'add', by: 2 }), { result: { total: 2 } });
   });
 
-  soak(`${where}, a node that cannot start says why, and nothing is left`, async (t) => {
-    const stateMachine = new URL('data:text/javascript,throw new Error("spoilt")');
+  soak(
+    `${where}, a state machine that fails to load rejects the start with its error`,
+    async (t) => {
+      const stateMachine = new URL('data:text/javascript,throw new Error("spoilt")');
 
-    await t.throwsAsync(createCluster({ threads, stateMachine }), {
-      code: 'RAFT_MACHINE_FAILED',
-      message: /spoilt/,
-    });
-  });
+      await t.throwsAsync(createCluster({ threads, stateMachine }), {
+        code: 'RAFT_MACHINE_FAILED',
+        message: /spoilt/,
+      });
+    },
+  );
 }
 
-soak('a disk that stalls keeps neither the caller nor the other nodes', async (t) => {
+soak('with threads: 0, a stalled disk blocks neither the caller nor the other nodes', async (t) => {
   await using cluster = await createCluster({ ...quick, threads: 0, dataDir: directoryOf(t) });
   await cluster.set('k', 1);
 
@@ -157,7 +168,7 @@ for (const [sync, when, status, files] of [
     const aborter = new AbortController();
     const abort = (_: number, done: () => void): void => {
       aborter.abort();
-      // The node answers this call after it has heard of the abort.
+      // The node responds to this call only after it has seen the abort.
       void cluster.inspect('n1').then(() => done());
     };
     replaceInFs(t, { [sync]: abort });
@@ -169,7 +180,7 @@ for (const [sync, when, status, files] of [
   });
 }
 
-soak('a node that is killed while it reads ahead never opens its storage', async (t) => {
+soak('a node that is crashed while it prefetches its files never opens its storage', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, dataDir: directoryOf(t) });
   const { readdir } = fs.promises;
   t.teardown(() => Object.assign(fs.promises, { readdir }));
@@ -194,7 +205,7 @@ soak('a node that is killed while it reads ahead never opens its storage', async
   t.deepEqual(opened, []);
 });
 
-soak('a shared thread that never comes back can be crashed and closed', async (t) => {
+soak('a shared thread that is stuck in an endless loop can be crashed and closed', async (t) => {
   const machine = `export const createStateMachine = () => ({
     apply() {},
     query(isStuck) { while (isStuck); return 'free'; },
@@ -213,14 +224,17 @@ soak('a shared thread that never comes back can be crashed and closed', async (t
   await cluster.close();
 });
 
-soak('a shared thread that cannot be loaded is the error of the start', async (t) => {
-  const worker = new URL('data:text/javascript,throw new Error("no such worker")');
+soak(
+  'a shared thread whose worker module throws fails the start with RAFT_WORKER_FAILED',
+  async (t) => {
+    const worker = new URL('data:text/javascript,throw new Error("no such worker")');
 
-  await t.throwsAsync(createCluster({ threads: 1, worker }), {
-    code: 'RAFT_WORKER_FAILED',
-    message: /no such worker/,
-  });
-});
+    await t.throwsAsync(createCluster({ threads: 1, worker }), {
+      code: 'RAFT_WORKER_FAILED',
+      message: /no such worker/,
+    });
+  },
+);
 
 for (const threads of [0, 1, 2]) {
   soak(`balsa/worker runs two nodes on ${threads} threads`, async (t) => {
@@ -235,21 +249,24 @@ test.serial('a configuration with more threads than nodes is rejected', async (t
   await t.throwsAsync(createCluster({ threads: 4 }), { code: 'RAFT_INVALID_OPTION' });
 });
 
-soak('a shared thread never blocks, because its event loop reports the syncs', async (t) => {
-  const stateMachine = new URL('./fixtures/wait-machine.js', import.meta.url);
-  const waitsWith = async (threads: number): Promise<unknown> => {
-    await using cluster = await createCluster({ threads, stateMachine, dataDir: directoryOf(t) });
-    await cluster.set('k', 1);
-    return await cluster.query(null);
-  };
+soak(
+  'a thread shared by several nodes never blocks in Atomics.wait, while a dedicated thread does',
+  async (t) => {
+    const stateMachine = new URL('./fixtures/wait-machine.js', import.meta.url);
+    const waitsWith = async (threads: number): Promise<unknown> => {
+      await using cluster = await createCluster({ threads, stateMachine, dataDir: directoryOf(t) });
+      await cluster.set('k', 1);
+      return await cluster.query(null);
+    };
 
-  t.is(await waitsWith(1), 0);
-  t.is(await waitsWith(2), 0);
-  t.not(await waitsWith(3), 0, 'the thread of a single node does block');
-});
+    t.is(await waitsWith(1), 0);
+    t.is(await waitsWith(2), 0);
+    t.not(await waitsWith(3), 0, 'the thread of a single node does block');
+  },
+);
 
 test.serial(
-  'a thread that gets the actor id of a removed node reaches the others @slow',
+  "a client thread that reuses a removed node's actor id can reach the remaining nodes @slow",
   async (t) => {
     await using cluster = await createCluster({ ...quick, size: 2, threads: 1 });
     await cluster.removeNode('n1');

@@ -1,3 +1,4 @@
+/** Tests clients in the application's worker threads, and when a process with a cluster exits. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -32,7 +33,7 @@ soak('clients in the threads of a Piscina pool talk to the nodes directly', asyn
   t.is((await cluster.inspect('n1')).keys, 1200);
 });
 
-soak('a port with each request costs nothing but the client that a thread keeps', async (t) => {
+soak('sending a new port with each of 1,100 requests uses up no client ids', async (t) => {
   await using cluster = await createCluster(quick);
   const pool = new Piscina({
     ...poolOptions(fixture('request-thread.js')),
@@ -58,7 +59,7 @@ soak('a port with each request costs nothing but the client that a thread keeps'
   t.is((await cluster.inspect(await cluster.waitForLeader())).keys, requests);
 });
 
-soak('a client whose thread is killed leaves the cluster as it was', async (t) => {
+soak("killing a client's thread during its writes leaves the cluster healthy", async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.waitForLeader();
   for (let round = 0; round < 3; round += 1) {
@@ -75,7 +76,7 @@ soak('a client whose thread is killed leaves the cluster as it was', async (t) =
   await cluster.waitForConverged();
 });
 
-soak('clients that come and go leave no memory behind', async (t) => {
+soak('opening and closing 100 clients grows memory by less than 200 MiB', async (t) => {
   await using cluster = await createCluster(quick);
   const before = process.memoryUsage.rss();
   for (let round = 0; round < 100; round += 1) {
@@ -88,7 +89,7 @@ soak('clients that come and go leave no memory behind', async (t) => {
   t.true(grownMebibytes < 200, `${grownMebibytes} MiB for 100 clients`);
 });
 
-soak('a port of a closed cluster is rejected immediately', async (t) => {
+soak('connect() with the port of a closed cluster fails with RAFT_STOPPED', async (t) => {
   const cluster = await createCluster(quick);
   const port = await cluster.port();
   await cluster.close();
@@ -98,32 +99,35 @@ soak('a port of a closed cluster is rejected immediately', async (t) => {
   t.like(late, { code: 'RAFT_STOPPED', details: { outcome: 'rejected' } });
 });
 
-soak('a port that is opened while its cluster closes never waits', async (t) => {
-  const cluster = await createCluster(quick);
-  const ports = await Promise.all(Array.from({ length: 8 }, () => cluster.port()));
-  const closing = cluster.close();
-  const codes: string[] = [];
-  for (const port of ports) {
-    // Threads that are slow to close may serve all others.
-    if (port === ports.at(-1)) await closing;
-    try {
-      const client = await connect(port);
-      await client.set('k', 1, { timeoutMs: 60_000 });
-      codes.push('served');
-    } catch (error) {
-      codes.push((error as { code: string }).code);
+soak(
+  'a port that is opened while its cluster closes either works or fails with RAFT_STOPPED',
+  async (t) => {
+    const cluster = await createCluster(quick);
+    const ports = await Promise.all(Array.from({ length: 8 }, () => cluster.port()));
+    const closing = cluster.close();
+    const codes: string[] = [];
+    for (const port of ports) {
+      // Threads that are slow to close may serve all others.
+      if (port === ports.at(-1)) await closing;
+      try {
+        const client = await connect(port);
+        await client.set('k', 1, { timeoutMs: 60_000 });
+        codes.push('served');
+      } catch (error) {
+        codes.push((error as { code: string }).code);
+      }
+      await new Promise(setImmediate);
     }
-    await new Promise(setImmediate);
-  }
 
-  t.is(codes.at(-1), 'RAFT_STOPPED');
-  t.deepEqual(
-    [...new Set(codes)].filter((code) => code !== 'served'),
-    ['RAFT_STOPPED'],
-  );
-});
+    t.is(codes.at(-1), 'RAFT_STOPPED');
+    t.deepEqual(
+      [...new Set(codes)].filter((code) => code !== 'served'),
+      ['RAFT_STOPPED'],
+    );
+  },
+);
 
-test.serial('a process that embeds a cluster exits when it closes it @slow', async (t) => {
+test.serial('a process exits on its own after it closes its cluster @slow', async (t) => {
   const { stdout } = await run(process.execPath, [
     fileURLToPath(fixture('embedding.js')),
     'closes',
@@ -132,16 +136,19 @@ test.serial('a process that embeds a cluster exits when it closes it @slow', asy
   t.is(stdout, 'closed\n');
 });
 
-soak('a process that embeds a cluster does not exit before its work is done', async (t) => {
-  const { stdout } = await run(process.execPath, [
-    fileURLToPath(fixture('embedding.js')),
-    'works-on',
-  ]);
+soak(
+  'a process with an open cluster stays alive until its unawaited calls have finished',
+  async (t) => {
+    const { stdout } = await run(process.execPath, [
+      fileURLToPath(fixture('embedding.js')),
+      'works-on',
+    ]);
 
-  t.is(stdout, 'read 1\n');
-});
+    t.is(stdout, 'read 1\n');
+  },
+);
 
-soak('a process that fails with a cluster open exits, along with its threads', async (t) => {
+soak('a process that throws while its cluster is open exits, along with its threads', async (t) => {
   const failed = await t.throwsAsync(
     run(process.execPath, [fileURLToPath(fixture('embedding.js')), 'throws']),
   );

@@ -1,3 +1,4 @@
+/** Tests `waitForLeader()` and `waitForConverged()` against faked node statuses. */
 import test from 'ava';
 import { RaftError } from '../../src/base/errors.js';
 import { type Clock, systemClock } from '../../src/base/time/clock.js';
@@ -7,7 +8,7 @@ import type { ClusterStatus, Inspection } from '../../src/status/status.js';
 
 const assembly = { closing: new AbortController().signal, clock: systemClock as Clock } as Assembly;
 
-/** Waits for nodes that do not exist. */
+/** Creates `Waits` for a fake cluster with this status. */
 function waitsFor(status: object, inspect = (): Inspection => same): Waits {
   return new Waits(assembly, {
     status: () => status as ClusterStatus,
@@ -22,9 +23,9 @@ const level = {
   nodes: ['n1', 'n2'].map((id) => ({ id, state: 'running', lastApplied: 7, lastLogIndex: 7 })),
 };
 
-test('waiting for nodes that never converge on one index times out', async (t) => {
+test('waitForConverged() times out if the nodes never reach the same index', async (t) => {
   let inspections = 0;
-  // Under constant writes, two nodes are level at every look, and differ when they are asked.
+  // As under constant writes, the nodes look equal in every status but differ when inspected.
   const waits = waitsFor(level, () => ({ ...same, lastApplied: ++inspections }));
 
   await t.throwsAsync(waits.waitForConverged({ timeoutMs: 20 }), {
@@ -36,7 +37,7 @@ test('waiting for nodes that never converge on one index times out', async (t) =
   t.true(inspections >= 2);
 });
 
-test('a campaign in a later term makes no later leader of the one that is there', async (t) => {
+test("waitForLeader({ afterTerm }) uses the leader's own term, not a candidate's higher one", async (t) => {
   const nodes = [
     { state: 'running', id: 'n1', role: 'leader', currentTerm: 5 },
     { state: 'running', id: 'n2', role: 'candidate', currentTerm: 6 },
@@ -49,7 +50,7 @@ test('a campaign in a later term makes no later leader of the one that is there'
   });
 });
 
-test('a node that goes down while nodes are compared is waited for', async (t) => {
+test('waitForConverged() retries if a node goes down during the comparison', async (t) => {
   let inspections = 0;
   const waits = waitsFor(level, () => {
     inspections += 1;
@@ -61,7 +62,7 @@ test('a node that goes down while nodes are compared is waited for', async (t) =
   t.is(inspections, 4);
 });
 
-test('nodes have not converged while one of them is starting', async (t) => {
+test('waitForConverged() does not resolve while a node is still starting', async (t) => {
   const starting = { id: 'n3', state: 'starting', lastApplied: 3, lastLogIndex: 9 };
   const waits = waitsFor({ ...level, nodes: [...level.nodes, starting] });
 

@@ -1,3 +1,7 @@
+/**
+ * Tests a cluster with a `dataDir`: that its data survives restarts, and how it starts when a
+ * node's directory is missing, damaged or belongs to another cluster.
+ */
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
@@ -9,23 +13,20 @@ import { balsaHere } from '../../cli/in-process.js';
 import { damageLog, directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
 
-test.serial(
-  'what was acknowledged is there after the cluster was closed and opened again',
-  async (t) => {
-    const dataDir = directoryOf(t);
-    for (let round = 0; round < 2; round++) {
-      await using cluster = await createCluster({ dataDir });
-      const writes = Array.from({ length: 200 }, (_, at) => cluster.set(`key ${at}`, round));
-      await Promise.all(writes);
-      await cluster.set(`round ${round}`, { earlier: round });
-    }
+test.serial('acknowledged writes survive closing and reopening the cluster', async (t) => {
+  const dataDir = directoryOf(t);
+  for (let round = 0; round < 2; round++) {
     await using cluster = await createCluster({ dataDir });
-    t.is(await cluster.get('key 199'), 1);
-    t.deepEqual(await cluster.get('round 0'), { earlier: 0 });
-  },
-);
+    const writes = Array.from({ length: 200 }, (_, at) => cluster.set(`key ${at}`, round));
+    await Promise.all(writes);
+    await cluster.set(`round ${round}`, { earlier: round });
+  }
+  await using cluster = await createCluster({ dataDir });
+  t.is(await cluster.get('key 199'), 1);
+  t.deepEqual(await cluster.get('round 0'), { earlier: 0 });
+});
 
-soak('a cluster that comes back sits out no election timeout', async (t) => {
+soak('a reopened cluster elects a leader without waiting for the election timeout', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ dataDir });
@@ -41,7 +42,7 @@ soak('a cluster that comes back sits out no election timeout', async (t) => {
 });
 
 soak(
-  'a cluster that is closed leaves its state, so that the next start is spared the log',
+  'closing a cluster saves a snapshot, from which the next start recovers the data',
   async (t) => {
     const dataDir = directoryOf(t);
     const value = new Uint8Array(100_000);
@@ -60,7 +61,7 @@ soak(
   },
 );
 
-soak('a node that crashes reads its directory and catches up', async (t) => {
+soak('a crashed leader recovers from its directory and catches up', async (t) => {
   await using cluster = await createCluster({ dataDir: directoryOf(t), seed: 4 });
   await cluster.set('before', 1);
   const leader = await cluster.waitForLeader();
@@ -92,7 +93,7 @@ soak('each node can have its own directory with a custom name', async (t) => {
 });
 
 soak(
-  'a node whose directory is gone neither votes nor serves; the others do (lost disks)',
+  'a node whose directory is missing stays down with RAFT_STORAGE_LOST, while the others serve (lost disks)',
   async (t) => {
     const dataDir = directoryOf(t);
     {
@@ -110,7 +111,7 @@ soak(
     t.is(lost?.failure?.code, 'RAFT_STORAGE_LOST');
     t.regex(lost?.failure?.message ?? '', /balsa log rebuild .*n2 OTHER/);
     await t.throwsAsync(() => cluster.inspect('n2'), { code: 'RAFT_NODE_DOWN' });
-    // Starting it again does not help: only its directory would.
+    // A restart cannot help while the directory is missing.
     const refused = cluster.once('storage-failed');
     await t.throwsAsync(cluster.restart(['n2', 'n3']), { code: 'RAFT_STORAGE_LOST' });
     t.deepEqual(
@@ -121,32 +122,35 @@ soak(
   },
 );
 
-soak('a node whose log is damaged is down, and says which command mends it', async (t) => {
-  const dataDir = directoryOf(t);
-  {
+soak(
+  'a node with a corrupt log stays down, and its error names the command that repairs it',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    {
+      await using cluster = await createCluster({ dataDir });
+      for (let at = 0; at < 20; at += 1) await cluster.set('k', at);
+      await cluster.waitForConverged();
+    }
+    damageLog(join(dataDir, 'n2'));
+    writeFileSync(join(dataDir, 'n3', 'identity.json'), '{');
+    const hasCommand = /balsa log rebuild .*n[23] OTHER/;
+
+    // Two of three are damaged: nobody serves.
+    const error = await t.throwsAsync(() => createCluster({ dataDir }), {
+      code: 'RAFT_STORAGE_CORRUPT',
+    });
+    t.regex(error?.message ?? '', hasCommand);
+    const identity = readIdentity(nodeFileSystem, join(dataDir, 'n1')) as Identity;
+    writeIdentity(nodeFileSystem, join(dataDir, 'n3'), { ...identity, nodeId: 'n3' });
     await using cluster = await createCluster({ dataDir });
-    for (let at = 0; at < 20; at += 1) await cluster.set('k', at);
-    await cluster.waitForConverged();
-  }
-  damageLog(join(dataDir, 'n2'));
-  writeFileSync(join(dataDir, 'n3', 'identity.json'), '{');
-  const hasCommand = /balsa log rebuild .*n[23] OTHER/;
 
-  // Two of three are damaged: nobody serves.
-  const error = await t.throwsAsync(() => createCluster({ dataDir }), {
-    code: 'RAFT_STORAGE_CORRUPT',
-  });
-  t.regex(error?.message ?? '', hasCommand);
-  const identity = readIdentity(nodeFileSystem, join(dataDir, 'n1')) as Identity;
-  writeIdentity(nodeFileSystem, join(dataDir, 'n3'), { ...identity, nodeId: 'n3' });
-  await using cluster = await createCluster({ dataDir });
-
-  t.is(await cluster.get('k'), 19);
-  const { failure } = cluster.status().nodes[1] ?? {};
-  t.is(failure?.code, 'RAFT_STORAGE_CORRUPT');
-  t.regex(failure?.message ?? '', /n2.* is corrupt at offset \d+: /);
-  t.regex(failure?.message ?? '', hasCommand);
-});
+    t.is(await cluster.get('k'), 19);
+    const { failure } = cluster.status().nodes[1] ?? {};
+    t.is(failure?.code, 'RAFT_STORAGE_CORRUPT');
+    t.regex(failure?.message ?? '', /n2.* is corrupt at offset \d+: /);
+    t.regex(failure?.message ?? '', hasCommand);
+  },
+);
 
 test.serial(
   'another process gets the whole repair advice for a node with a long path',
@@ -169,68 +173,80 @@ for (const [what, replace] of [
   ['a file is in the place of its directory', (path: string) => writeFileSync(path, '')],
   ['its directory is gone', () => {}],
 ] as const) {
-  soak(`a node that is down because ${what} runs again once that was put right`, async (t) => {
-    const dataDir = directoryOf(t);
-    await (await createCluster({ dataDir })).close();
-    const [own, away] = [join(dataDir, 'n2'), join(dataDir, 'away')];
-    renameSync(own, away);
-    replace(own);
-    await using cluster = await createCluster({ dataDir });
-    await t.throwsAsync(cluster.restart('n2'), { message: /n2/ });
+  soak(
+    `a node that is down because ${what} can be restarted once its directory is back`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      await (await createCluster({ dataDir })).close();
+      const [own, away] = [join(dataDir, 'n2'), join(dataDir, 'away')];
+      renameSync(own, away);
+      replace(own);
+      await using cluster = await createCluster({ dataDir });
+      await t.throwsAsync(cluster.restart('n2'), { message: /n2/ });
 
-    rmSync(own, { recursive: true });
-    renameSync(away, own);
-    await cluster.restart('n2');
+      rmSync(own, { recursive: true });
+      renameSync(away, own);
+      await cluster.restart('n2');
 
-    const { index } = await cluster.set('k', 1);
-    await cluster.waitForApplied(index, { nodes: ['n2'] });
-    await t.throwsAsync(lockDirectory(own), { code: 'RAFT_STORAGE_LOCKED' }, 'it is held again');
-  });
+      const { index } = await cluster.set('k', 1);
+      await cluster.waitForApplied(index, { nodes: ['n2'] });
+      await t.throwsAsync(lockDirectory(own), { code: 'RAFT_STORAGE_LOCKED' }, 'it is held again');
+    },
+  );
 }
 
-soak('a log that is gone from a directory that is not counts as lost, too', async (t) => {
-  const dataDir = directoryOf(t);
-  await (await createCluster({ dataDir })).close();
-  rmSync(join(dataDir, 'n3', '0000000001.wal'));
+soak(
+  'a node whose log file is missing from an existing directory fails with RAFT_STORAGE_LOST',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await (await createCluster({ dataDir })).close();
+    rmSync(join(dataDir, 'n3', '0000000001.wal'));
 
-  await using cluster = await createCluster({ dataDir });
+    await using cluster = await createCluster({ dataDir });
 
-  await cluster.set('k', 1);
-  const { failure } = cluster.status().nodes[2] ?? {};
-  t.is(failure?.code, 'RAFT_STORAGE_LOST');
-});
+    await cluster.set('k', 1);
+    const { failure } = cluster.status().nodes[2] ?? {};
+    t.is(failure?.code, 'RAFT_STORAGE_LOST');
+  },
+);
 
-soak('without a majority of directories a cluster does not open, and says why', async (t) => {
-  const dataDir = directoryOf(t);
-  await (await createCluster({ dataDir })).close();
-  for (const node of ['n1', 'n3']) rmSync(join(dataDir, node), { recursive: true });
+soak(
+  'createCluster() fails with RAFT_STORAGE_LOST if a majority of the directories is missing',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await (await createCluster({ dataDir })).close();
+    for (const node of ['n1', 'n3']) rmSync(join(dataDir, node), { recursive: true });
 
-  const error = await t.throwsAsync(() => createCluster({ dataDir }), {
-    code: 'RAFT_STORAGE_LOST',
-  });
+    const error = await t.throwsAsync(() => createCluster({ dataDir }), {
+      code: 'RAFT_STORAGE_LOST',
+    });
 
-  t.like(error, { details: { nodeId: 'n1' } });
-  // Nothing was made that would count as a node's data next time.
-  await t.throwsAsync(() => createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOST' });
-});
+    t.like(error, { details: { nodeId: 'n1' } });
+    // Nothing was made that would count as a node's data next time.
+    await t.throwsAsync(() => createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOST' });
+  },
+);
 
-soak('a directory of another cluster or another node is rejected', async (t) => {
-  const dataDir = directoryOf(t);
-  const other = directoryOf(t);
-  await (await createCluster({ dataDir })).close();
-  await (await createCluster({ dataDir: other })).close();
-  const directories = {
-    n1: join(dataDir, 'n1'),
-    n2: join(dataDir, 'n2'),
-    n3: join(other, 'n3'),
-  };
+soak(
+  'a node whose directory belongs to another cluster fails with RAFT_STORAGE_CORRUPT',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const other = directoryOf(t);
+    await (await createCluster({ dataDir })).close();
+    await (await createCluster({ dataDir: other })).close();
+    const directories = {
+      n1: join(dataDir, 'n1'),
+      n2: join(dataDir, 'n2'),
+      n3: join(other, 'n3'),
+    };
 
-  await using cluster = await createCluster({ dataDir: directories });
+    await using cluster = await createCluster({ dataDir: directories });
 
-  const { failure } = cluster.status().nodes[2] ?? {};
-  t.is(failure?.code, 'RAFT_STORAGE_CORRUPT');
-  t.regex(failure?.message ?? '', /belongs to n3 of cluster/);
-});
+    const { failure } = cluster.status().nodes[2] ?? {};
+    t.is(failure?.code, 'RAFT_STORAGE_CORRUPT');
+    t.regex(failure?.message ?? '', /belongs to n3 of cluster/);
+  },
+);
 
 soak(
   'a cluster cannot be opened with nodes other than those it was bootstrapped with',
@@ -248,7 +264,7 @@ soak(
 );
 
 test.serial(
-  'the second cluster on a data directory gets a clear error; the first one is unharmed @slow',
+  'opening a data directory that is in use fails with RAFT_STORAGE_LOCKED, and does not affect its owner @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ size: 1, dataDir, threads: 0 });
@@ -265,24 +281,27 @@ test.serial(
   },
 );
 
-soak('a path that cannot be a directory is the failure of its node alone', async (t) => {
-  const root = directoryOf(t);
-  const dataDir = { n1: join(root, '1'), n2: join(root, '2'), n3: join(root, '3') };
-  await (await createCluster({ dataDir })).close();
-  rmSync(dataDir.n3, { recursive: true });
-  writeFileSync(dataDir.n3, 'a file is in the way');
+soak(
+  "a file in place of a node's directory fails only that node, but prevents creating a new cluster",
+  async (t) => {
+    const root = directoryOf(t);
+    const dataDir = { n1: join(root, '1'), n2: join(root, '2'), n3: join(root, '3') };
+    await (await createCluster({ dataDir })).close();
+    rmSync(dataDir.n3, { recursive: true });
+    writeFileSync(dataDir.n3, 'a file is in the way');
 
-  await using cluster = await createCluster({ dataDir });
+    await using cluster = await createCluster({ dataDir });
 
-  await cluster.set('k', 1);
-  const { failure } = cluster.status().nodes[2] ?? {};
-  t.is(failure?.code, 'RAFT_STORAGE_FAILED');
-  // A new cluster is another matter: it begins with all of its directories or not at all.
-  const fresh = { n1: join(root, '4'), n2: join(root, '5'), n3: dataDir.n3 };
-  await t.throwsAsync(() => createCluster({ dataDir: fresh }), { code: 'RAFT_STORAGE_FAILED' });
-});
+    await cluster.set('k', 1);
+    const { failure } = cluster.status().nodes[2] ?? {};
+    t.is(failure?.code, 'RAFT_STORAGE_FAILED');
+    // A new cluster, however, starts only if all of its directories can be created.
+    const fresh = { n1: join(root, '4'), n2: join(root, '5'), n3: dataDir.n3 };
+    await t.throwsAsync(() => createCluster({ dataDir: fresh }), { code: 'RAFT_STORAGE_FAILED' });
+  },
+);
 
-soak('a founding that was interrupted is finished, not taken for a loss', async (t) => {
+soak('an interrupted bootstrap is completed, and is not mistaken for lost data', async (t) => {
   const dataDir = directoryOf(t);
   mkdirSync(join(dataDir, 'n1'), { recursive: true });
   const nodes = ['n1', 'n2', 'n3'];
@@ -295,7 +314,7 @@ soak('a founding that was interrupted is finished, not taken for a loss', async 
   t.true(cluster.status().nodes.every(({ failure }) => failure === undefined));
 });
 
-soak('a relative dataDir stays where it was when the cluster was created', async (t) => {
+soak('a relative dataDir is resolved once, and is not affected by a later chdir()', async (t) => {
   const [root, elsewhere] = [directoryOf(t), directoryOf(t)];
   const before = process.cwd();
   t.teardown(() => process.chdir(before));
@@ -341,22 +360,25 @@ for (const [option, value] of [
   });
 }
 
-test.serial('a name that would escape the data directory is rejected', async (t) => {
+test.serial('a node name that would escape the data directory is rejected', async (t) => {
   const options = { dataDir: directoryOf(t), nodes: ['..', 'n2', 'n3'] };
 
   await t.throwsAsync(() => createCluster(options), { code: 'RAFT_INVALID_OPTION' });
 });
 
-soak('a large store closes while a node is paused, and opens whole', async (t) => {
-  const dataDir = directoryOf(t);
-  const value = 'v'.repeat(500_000);
-  {
+soak(
+  'a 10 MB store that is closed while a node is paused reopens with all of its data',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const value = 'v'.repeat(500_000);
+    {
+      await using cluster = await createCluster({ dataDir });
+      for (let at = 0; at < 20; at += 1) await cluster.set(`key ${at}`, value);
+      await cluster.pause('n3');
+    }
+
     await using cluster = await createCluster({ dataDir });
-    for (let at = 0; at < 20; at += 1) await cluster.set(`key ${at}`, value);
-    await cluster.pause('n3');
-  }
 
-  await using cluster = await createCluster({ dataDir });
-
-  for (let at = 0; at < 20; at += 1) t.true((await cluster.get(`key ${at}`)) === value);
-});
+    for (let at = 0; at < 20; at += 1) t.true((await cluster.get(`key ${at}`)) === value);
+  },
+);

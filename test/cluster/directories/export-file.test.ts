@@ -1,4 +1,4 @@
-/** The file of an export is whole, or it is not there. */
+/** Tests that an export file is written atomically: it is either complete or absent. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -8,7 +8,7 @@ import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js'
 import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
 import { directoryOf } from '../../support/directory.js';
 
-/** Three parts. `beforeLast` may throw. */
+/** An export source with three chunks. `beforeLast` runs before the last one, and may throw. */
 function sourceOf(fill: number, beforeLast: (aborter: AbortController) => void = () => {}) {
   const aborter = new AbortController();
   let left = 3;
@@ -29,7 +29,7 @@ for (const [how, end] of Object.entries({
   },
   'that is aborted': (aborter: AbortController) => aborter.abort(enough),
 })) {
-  test(`an export ${how} leaves nothing behind, and what was there before`, async (t) => {
+  test(`an export ${how} leaves no partial file, and keeps the previous backup`, async (t) => {
     const directory = directoryOf(t);
     const path = join(directory, 'backup');
     t.deepEqual(await writeExport(path, sourceOf(7)), { index: 7, byteLength: 3 * 2 ** 19 });
@@ -42,34 +42,37 @@ for (const [how, end] of Object.entries({
   });
 }
 
-test.serial('a full disk leaves nothing behind, and what was there before', async (t) => {
-  const directory = directoryOf(t);
-  const path = join(directory, 'backup');
-  await writeExport(path, sourceOf(7));
-  const { open } = nodeFileSystem;
-  let isFull = false;
-  const openFilling: typeof open = (...words) => {
-    const file = open(...words);
-    const write = file.write.bind(file);
-    file.write = (bytes, at) => {
-      if (isFull) throw Object.assign(new Error('ENOSPC: no space left'), { code: 'ENOSPC' });
-      write(bytes, at);
+test.serial(
+  'an export to a full disk leaves no partial file, and keeps the previous backup',
+  async (t) => {
+    const directory = directoryOf(t);
+    const path = join(directory, 'backup');
+    await writeExport(path, sourceOf(7));
+    const { open } = nodeFileSystem;
+    let isFull = false;
+    const openFilling: typeof open = (...words) => {
+      const file = open(...words);
+      const write = file.write.bind(file);
+      file.write = (bytes, at) => {
+        if (isFull) throw Object.assign(new Error('ENOSPC: no space left'), { code: 'ENOSPC' });
+        write(bytes, at);
+      };
+      return file;
     };
-    return file;
-  };
-  Object.assign(nodeFileSystem, { open: openFilling });
-  t.teardown(() => void Object.assign(nodeFileSystem, { open }));
-  const fill = (): void => {
-    isFull = true;
-  };
+    Object.assign(nodeFileSystem, { open: openFilling });
+    t.teardown(() => void Object.assign(nodeFileSystem, { open }));
+    const fill = (): void => {
+      isFull = true;
+    };
 
-  const exported = writeExport(path, sourceOf(9, fill));
+    const exported = writeExport(path, sourceOf(9, fill));
 
-  await t.throwsAsync(exported, { code: 'RAFT_STORAGE_FAILED', message: /ENOSPC/ });
-  t.deepEqual(readdirSync(directory), ['backup']);
-  using reader = new BackupReader(nodeFileSystem, path);
-  t.true(reader.read().equals(Buffer.alloc(3 * 2 ** 19, 7)));
-});
+    await t.throwsAsync(exported, { code: 'RAFT_STORAGE_FAILED', message: /ENOSPC/ });
+    t.deepEqual(readdirSync(directory), ['backup']);
+    using reader = new BackupReader(nodeFileSystem, path);
+    t.true(reader.read().equals(Buffer.alloc(3 * 2 ** 19, 7)));
+  },
+);
 
 test.serial("exports beyond a node's concurrency limit are queued", async (t) => {
   const directory = directoryOf(t);

@@ -1,4 +1,7 @@
-/** A full disk refuses new data, ends no node, and gets its room back from deletes. */
+/**
+ * Tests that on a full disk, new data is rejected with RAFT_OVERLOADED, no node crashes, and
+ * deletes free the space again.
+ */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -21,7 +24,7 @@ function bytesIn(directory: string): number {
   return readdirSync(directory).reduce((sum, name) => sum + sizeIn(directory, name), 0);
 }
 
-/** Resolves to the number of keys that were written, and to the refusal. */
+/** Writes until a write is rejected. Resolves to the number of keys written and the error. */
 async function fill(cluster: Cluster): Promise<[count: number, error: RaftError]> {
   for (let count = 0; count < 2_000; count += 1) {
     try {
@@ -33,7 +36,7 @@ async function fill(cluster: Cluster): Promise<[count: number, error: RaftError]
   throw new Error('nothing was refused');
 }
 
-test.serial('a store with one key takes 2 MiB for each node', async (t) => {
+test.serial('a store with one key uses about 2 MiB of disk per node', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir, threads: 0 });
 
@@ -42,10 +45,10 @@ test.serial('a store with one key takes 2 MiB for each node', async (t) => {
   t.true(bytesIn(join(dataDir, 'n1')) < 2.1 * mebi);
 });
 
-// A node on a thread of its own waits for its disk, and the others have a queue.
+// A node with a dedicated thread uses blocking disk I/O, while other nodes queue theirs.
 for (const threads of [0, 1]) {
   test.serial(
-    `a store fills its disk, is emptied, and goes on (threads: ${threads})`,
+    `a store that fills its disk rejects writes, and accepts them again after deletes (threads: ${threads})`,
     async (t) => {
       const dataDir = directoryOf(t);
       await using cluster = await createCluster({ ...patient, dataDir, size: 1, threads });
@@ -63,20 +66,23 @@ for (const threads of [0, 1]) {
   );
 }
 
-test.serial('a full disk accepts the calls whose reserveBytes pay for them', async (t) => {
-  await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
-  await cluster.set('todo/1', 'a job');
-  await cluster.disk(cluster.nodes, { freeBytes: 0 });
-  await fill(cluster);
-  const take = (options) =>
-    cluster.atomic().move({ prefix: 'todo/', limit: 1 }, 'doing/').commit(options);
+test.serial(
+  'on a full disk, a write succeeds only if it may use reserved space through reserveBytes',
+  async (t) => {
+    await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
+    await cluster.set('todo/1', 'a job');
+    await cluster.disk(cluster.nodes, { freeBytes: 0 });
+    await fill(cluster);
+    const take = (options) =>
+      cluster.atomic().move({ prefix: 'todo/', limit: 1 }, 'doing/').commit(options);
 
-  await t.throwsAsync(take({}), full);
-  await t.throwsAsync(take({ reserveBytes: 0 }), full);
-  await cluster.lease({ reserveBytes: 128 });
+    await t.throwsAsync(take({}), full);
+    await t.throwsAsync(take({ reserveBytes: 0 }), full);
+    await cluster.lease({ reserveBytes: 128 });
 
-  t.like(await take({ reserveBytes: 1 }), { moved: [{ key: 'doing/1' }] });
-});
+    t.like(await take({ reserveBytes: 1 }), { moved: [{ key: 'doing/1' }] });
+  },
+);
 
 test.serial(
   'a store on a disk that others have filled serves deletes and reclaims space',
@@ -107,13 +113,13 @@ test.serial(
 );
 
 test.serial(
-  'a store without a snapshot can keep half of its data when others fill the disk',
+  'when others fill the disk, a store without a snapshot can delete half of its data and write again',
   async (t) => {
     const options = { ...patient, dataDir: directoryOf(t), size: 1, threads: 0 };
     await using cluster = await createCluster(options);
     const sizeOf = (name) => sizeIn(join(options.dataDir, 'n1'), name);
-    // The room is that of the spare segment. It is written bit by bit, and the node gives it up only
-    // while the newest segment has room. The lengths of the first three depend on the ticks.
+    // The free space comes from the spare segment, which is written gradually. The node frees it
+    // only while the newest segment has space. The first three segments' sizes depend on timing.
     for (let at = 0; at < 100 || sizeOf('0000000004.wal') === 0; at += 1)
       await cluster.set(`${at < 50 ? 'kept' : 'file'}/${at}`, value);
     await until(() => sizeOf('next.wal') === 16 * mebi);
@@ -177,16 +183,19 @@ test.serial('writes resume automatically when the disk has space again', async (
   await t.notThrowsAsync(cluster.set('new', value));
 });
 
-test.serial('a leader whose disk alone is full hands over, and catches up later', async (t) => {
-  await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
-  const leader = await cluster.waitForLeader();
-  await cluster.set('before', 1);
+test.serial(
+  "if only the leader's disk is full, it hands over leadership and catches up once it has space",
+  async (t) => {
+    await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
+    const leader = await cluster.waitForLeader();
+    await cluster.set('before', 1);
 
-  await cluster.disk(leader, { freeBytes: 0 });
-  for (let at = 0; at < 100; at += 1) await cluster.set(`file/${at}`, value);
-  t.not(cluster.leaderId, leader);
+    await cluster.disk(leader, { freeBytes: 0 });
+    for (let at = 0; at < 100; at += 1) await cluster.set(`file/${at}`, value);
+    t.not(cluster.leaderId, leader);
 
-  await cluster.disk(leader, {});
-  t.like(await cluster.waitForConverged({ timeoutMs: 60_000 }), { keys: 101 });
-  t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
-});
+    await cluster.disk(leader, {});
+    t.like(await cluster.waitForConverged({ timeoutMs: 60_000 }), { keys: 101 });
+    t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
+  },
+);

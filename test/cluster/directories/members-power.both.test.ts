@@ -1,4 +1,7 @@
-/** The power fails, or the disk, at every write of a change of members and of a recovery. */
+/**
+ * Tests power failures and disk errors at every write of a membership change, and of a recovery
+ * from a lost majority. The membership record is the file members.json.
+ */
 
 import test from 'ava';
 import type { RaftError } from '../../../src/base/errors.js';
@@ -31,7 +34,7 @@ function run(steps: Iterable<unknown>): void {
   for (const _ of steps);
 }
 
-/** What a start does with the directories. */
+/** Opens the directories as a starting cluster would. */
 function start(disk: FileSystem, ids = three): NodeDirectories {
   const [changed] = lookUp(disk, inHome(ids)).clusters;
   const {
@@ -51,7 +54,7 @@ function start(disk: FileSystem, ids = three): NodeDirectories {
   return found;
 }
 
-/** The states that a loss of power leaves. Without the soak it is only some of them. */
+/** Returns the disk states that a power failure could leave. Only the soak run tries them all. */
 function cutsDuring(disk: SimulatedDisk, action: (note: (mark: number) => void) => void) {
   let mark = 0;
   const states = [{ mark, cut: disk.clone() }];
@@ -80,7 +83,7 @@ function membershipRecordWith(
   return { ...lists, configuration, isSettled: true, ...others };
 }
 
-/** What Raft does meanwhile: it gives each node a configuration entry. */
+/** Appends a configuration entry to each node's log, as Raft would. */
 function logAll(disk: FileSystem, index: number, configuration: Configuration): void {
   const payload = encodeConfiguration(configuration);
   for (const [id, directory] of Object.entries({ ...inHome(three), n4: '/e' })) {
@@ -95,7 +98,7 @@ function logAll(disk: FileSystem, index: number, configuration: Configuration): 
   }
 }
 
-/** Replaces n2 by n4, which has a disk of its own. `note` hears how many steps are complete. */
+/** Replaces n2 with n4, which has its own disk. Calls `note` with the number of completed steps. */
 function replace(disk: FileSystem, note: (steps: number) => void, logs = disk): void {
   const layout = { founders: inHome(three), isPerNode: false };
   const keeper = new MembershipRecorder(layout, layout.founders, onDisk(disk));
@@ -121,7 +124,7 @@ function replace(disk: FileSystem, note: (steps: number) => void, logs = disk): 
   note(3);
 }
 
-/** The nodes of a start. One that cannot serve has a question mark. */
+/** Lists the nodes that a start finds. One that cannot serve is marked with a question mark. */
 function nodesOf(disk: FileSystem): string {
   const found = start(disk);
   const marked = Object.keys(found.directories).map((id) => {
@@ -140,24 +143,27 @@ const afterSteps = [
   ['n1 n3 n4'],
 ];
 
-sized('power lost at any write of a replacement: a start has what was recorded @slow', (t) => {
-  const disk = new SimulatedDisk();
-  start(disk);
-  const outcomes = new Set<string>();
+sized(
+  'after a power failure at any write of a node replacement, a restart sees every completed step @slow',
+  (t) => {
+    const disk = new SimulatedDisk();
+    start(disk);
+    const outcomes = new Set<string>();
 
-  for (const { mark, left } of cutsDuring(disk, (note) => replace(disk, note))) {
-    const nodes = nodesOf(left);
-    outcomes.add(nodes);
-    t.true(afterSteps[mark].includes(nodes), `${nodes} after ${mark} steps`);
-    t.is(left.list('/d/n2').length > 0, nodes.includes('n2'));
-    if (!nodes.includes('n4') && left.exists('/e')) t.deepEqual(left.list('/e'), []);
-  }
+    for (const { mark, left } of cutsDuring(disk, (note) => replace(disk, note))) {
+      const nodes = nodesOf(left);
+      outcomes.add(nodes);
+      t.true(afterSteps[mark].includes(nodes), `${nodes} after ${mark} steps`);
+      t.is(left.list('/d/n2').length > 0, nodes.includes('n2'));
+      if (!nodes.includes('n4') && left.exists('/e')) t.deepEqual(left.list('/e'), []);
+    }
 
-  t.deepEqual([...outcomes].sort(), [...new Set(afterSteps.flat())].sort());
-});
+    t.deepEqual([...outcomes].sort(), [...new Set(afterSteps.flat())].sort());
+  },
+);
 
 sized(
-  'a replacement on a failing disk has a code, and keeps the steps that it completed @slow',
+  'a replacement on a failing disk fails with RAFT_STORAGE_FAILED, and keeps its completed steps @slow',
   (t) => {
     const bootstrapped = new SimulatedDisk();
     start(bootstrapped);
@@ -266,7 +272,7 @@ function logsOf(disk: SimulatedDisk): string {
 }
 
 sized(
-  'power lost at any write of a recovery: all survivors have the new log, or none @slow',
+  'after a power failure at any write of a recovery, either all survivors have the new log or none does @slow',
   (t) => {
     const disk = withoutMajority();
     const recovered = (id: string): string => `n1 of ${id} to 22 in 9, n2 of ${id} to 22 in 9`;

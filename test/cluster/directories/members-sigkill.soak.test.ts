@@ -1,4 +1,4 @@
-/** A process is killed at every step of a change of members. */
+/** Tests killing a process with SIGKILL at every step of a membership change. */
 
 import { execFile } from 'node:child_process';
 import { cpSync, readdirSync, rmSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { withCluster } from './changed.js';
 
 const program = fileURLToPath(new URL('../fixtures/change-until-killed.js', import.meta.url));
 
-/** The lines that it has printed. */
+/** Runs the change in a process that kills itself at this step, and returns its output lines. */
 function killedAt(dataDir: string, change: string, step: number): Promise<string[]> {
   return new Promise((resolve, reject) => {
     const words = [program, dataDir, change, String(step)];
@@ -27,7 +27,7 @@ for (const [change, initialMembers, after] of [
   ['remove', ['n1', 'n2'], 'n2'],
   ['replace', ['n1', 'n2'], 'n2 n3'],
 ] as const) {
-  test(`SIGKILL at any step of ${change}: the old members or the new, and every write`, async (t) => {
+  test(`after SIGKILL at any step of ${change}, the cluster has the old or the new members and every write`, async (t) => {
     const [bootstrapped, dataDir] = [directoryOf(t), join(directoryOf(t), 'data')];
     const size = initialMembers.length;
     await withCluster({ dataDir: bootstrapped, size }, (cluster) => cluster.set('k', 1));

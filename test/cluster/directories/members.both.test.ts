@@ -1,4 +1,7 @@
-/** A cluster on disk opens as what it has become, and keeps its directories in order. */
+/**
+ * Tests reopening a cluster on disk after membership changes, and how node directories are created
+ * and deleted. The membership record is the file members.json.
+ */
 import {
   cpSync,
   existsSync,
@@ -16,22 +19,25 @@ import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 
-soak('the options of the founding, and the present nodes, open a changed cluster', async (t) => {
-  const dataDir = directoryOf(t);
-  await withCluster({ dataDir, size: 3 }, (cluster) => cluster.set('k', 1));
-  t.false(existsSync(join(dataDir, 'n1', 'members.json')));
+soak(
+  'after a node was removed, the cluster opens with its original or its current size or nodes, but no others',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await withCluster({ dataDir, size: 3 }, (cluster) => cluster.set('k', 1));
+    t.false(existsSync(join(dataDir, 'n1', 'members.json')));
 
-  await withCluster({ dataDir, size: 3 }, (cluster) => cluster.removeNode('n1'));
+    await withCluster({ dataDir, size: 3 }, (cluster) => cluster.removeNode('n1'));
 
-  t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3']);
-  for (const named of [{ size: 3, threads: 3 }, { size: 2 }, { nodes: ['n3', 'n2'] }, {}]) {
-    t.is(await contentsOf({ dataDir, ...named }), 'n2 n3: 1');
-  }
-  const message = /has n2, n3\. .*cluster\.resize\(5\)/;
-  await t.throwsAsync(createCluster({ dataDir, size: 5 }), { ...invalid, message });
-  await t.throwsAsync(createCluster({ dataDir, nodes: ['n1', 'n2'] }), invalid);
-  await t.throwsAsync(createCluster({ dataDir, size: 2, nodes: 3 }), invalid);
-});
+    t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3']);
+    for (const named of [{ size: 3, threads: 3 }, { size: 2 }, { nodes: ['n3', 'n2'] }, {}]) {
+      t.is(await contentsOf({ dataDir, ...named }), 'n2 n3: 1');
+    }
+    const message = /has n2, n3\. .*cluster\.resize\(5\)/;
+    await t.throwsAsync(createCluster({ dataDir, size: 5 }), { ...invalid, message });
+    await t.throwsAsync(createCluster({ dataDir, nodes: ['n1', 'n2'] }), invalid);
+    await t.throwsAsync(createCluster({ dataDir, size: 2, nodes: 3 }), invalid);
+  },
+);
 
 soak(
   'a cluster opens when no initial member is left, and stale directories do not interfere',
@@ -58,29 +64,36 @@ soak(
   },
 );
 
-soak('with a path for each node, the first paths lead to the present nodes', async (t) => {
-  const root = directoryOf(t);
-  const options = { nodes: ['a', 'b'], dataDir: { a: join(root, '1'), b: join(root, '2') } };
-  await withCluster(options, async (cluster) => {
-    await cluster.set('k', 1);
-    await t.throwsAsync(cluster.addNode('c'), {
-      ...invalid,
-      message: /new node needs a 'dataDir'/,
+soak(
+  "with a path for each node, the initial members' paths still open the cluster after their removal",
+  async (t) => {
+    const root = directoryOf(t);
+    const options = { nodes: ['a', 'b'], dataDir: { a: join(root, '1'), b: join(root, '2') } };
+    await withCluster(options, async (cluster) => {
+      await cluster.set('k', 1);
+      await t.throwsAsync(cluster.addNode('c'), {
+        ...invalid,
+        message: /new node needs a 'dataDir'/,
+      });
+      await cluster.replaceNode('a', { name: 'c', dataDir: join(root, '3') });
+      await cluster.removeNode('b');
     });
-    await cluster.replaceNode('a', { name: 'c', dataDir: join(root, '3') });
-    await cluster.removeNode('b');
-  });
 
-  t.deepEqual(readdirSync(options.dataDir.a), ['members.json']);
-  t.is(await contentsOf(options), 'c: 1');
-  t.is(await contentsOf({ dataDir: options.dataDir }), 'c: 1');
-  t.is(await contentsOf({ nodes: ['c'], dataDir: { c: join(root, '3') } }), 'c: 1');
-  rmSync(options.dataDir.a, { recursive: true });
-  await using host = await openStore({ ...patient, ...options, shared: true });
-  await using peer = await openStore({ ...patient, dataDir: { c: join(root, '3') }, shared: true });
-  await host.set('k', 2);
-  t.is(await peer.get('k'), 2);
-});
+    t.deepEqual(readdirSync(options.dataDir.a), ['members.json']);
+    t.is(await contentsOf(options), 'c: 1');
+    t.is(await contentsOf({ dataDir: options.dataDir }), 'c: 1');
+    t.is(await contentsOf({ nodes: ['c'], dataDir: { c: join(root, '3') } }), 'c: 1');
+    rmSync(options.dataDir.a, { recursive: true });
+    await using host = await openStore({ ...patient, ...options, shared: true });
+    await using peer = await openStore({
+      ...patient,
+      dataDir: { c: join(root, '3') },
+      shared: true,
+    });
+    await host.set('k', 2);
+    t.is(await peer.get('k'), 2);
+  },
+);
 
 soak(
   'a dataDir whose nodes are all stored elsewhere never bootstraps an empty cluster',
@@ -101,25 +114,28 @@ soak(
   },
 );
 
-soak('a moved dataDir keeps its node elsewhere, and a copy leaves it alone', async (t) => {
-  const [root, disk] = [directoryOf(t), directoryOf(t)];
-  const [first, moved, copy] = ['first', 'moved', 'copy'].map((name) => join(root, name));
-  await withCluster({ dataDir: first }, async (cluster) => {
-    await cluster.set('k', 1);
-    await cluster.replaceNode('n1', { dataDir: disk });
-    await cluster.replaceNode('n2', { dataDir: join(first, 'more', 'five') });
-  });
-  cpSync(first, copy, { recursive: true });
+soak(
+  'a moved dataDir still finds its node on another disk, while a copy of it does not touch that node',
+  async (t) => {
+    const [root, disk] = [directoryOf(t), directoryOf(t)];
+    const [first, moved, copy] = ['first', 'moved', 'copy'].map((name) => join(root, name));
+    await withCluster({ dataDir: first }, async (cluster) => {
+      await cluster.set('k', 1);
+      await cluster.replaceNode('n1', { dataDir: disk });
+      await cluster.replaceNode('n2', { dataDir: join(first, 'more', 'five') });
+    });
+    cpSync(first, copy, { recursive: true });
 
-  renameSync(first, moved);
+    renameSync(first, moved);
 
-  t.is(await contentsOf({ dataDir: moved }), 'n3 n4 n5: 1');
-  const before = filesBelow(disk);
-  t.is(await contentsOf({ dataDir: copy }), 'n3 n4 n5, n4 is down: 1');
-  await withCluster({ dataDir: copy }, (cluster) => cluster.removeNode('n4'));
-  t.deepEqual(filesBelow(disk), before);
-  t.is(await contentsOf({ dataDir: moved }), 'n3 n4 n5: 1');
-});
+    t.is(await contentsOf({ dataDir: moved }), 'n3 n4 n5: 1');
+    const before = filesBelow(disk);
+    t.is(await contentsOf({ dataDir: copy }), 'n3 n4 n5, n4 is down: 1');
+    await withCluster({ dataDir: copy }, (cluster) => cluster.removeNode('n4'));
+    t.deepEqual(filesBelow(disk), before);
+    t.is(await contentsOf({ dataDir: moved }), 'n3 n4 n5: 1');
+  },
+);
 
 soak('a directory that missed a change gets the membership record at the next start', async (t) => {
   const [dataDir, away] = [directoryOf(t), join(directoryOf(t), 'n1')];
@@ -136,7 +152,7 @@ soak('a directory that missed a change gets the membership record at the next st
 });
 
 test.serial(
-  'a new node takes no directory that has data, and leaves it as it is @slow',
+  'addNode() rejects a directory that is in use or contains data, and leaves it unchanged @slow',
   async (t) => {
     const [dataDir, other] = [directoryOf(t), directoryOf(t)];
     await withCluster({ dataDir: other, size: 1 }, (cluster) => cluster.set('k', 1));
@@ -157,42 +173,48 @@ test.serial(
   },
 );
 
-soak('a removal deletes only the files of its node, and needs none of them', async (t) => {
-  const [dataDir, other] = [directoryOf(t), directoryOf(t)];
-  await withCluster({ dataDir: other }, (cluster) => cluster.set('k', 'other'));
-  await withCluster({ dataDir, size: 7 }, (cluster) => cluster.set('k', 1));
-  for (const id of ['n1', 'n2', 'n3']) rmSync(join(dataDir, id), { recursive: true });
-  writeFileSync(join(dataDir, 'n2'), 'no directory');
-  cpSync(join(other, 'n3'), join(dataDir, 'n3'), { recursive: true });
-  const foreign = filesBelow(join(dataDir, 'n3'));
-  mkdirSync(join(dataDir, 'n4', 'notes'));
-  writeFileSync(join(dataDir, 'n4', 'mine.wal'), 'text');
+soak(
+  "removeNode() deletes only that node's own files, and works if they are missing",
+  async (t) => {
+    const [dataDir, other] = [directoryOf(t), directoryOf(t)];
+    await withCluster({ dataDir: other }, (cluster) => cluster.set('k', 'other'));
+    await withCluster({ dataDir, size: 7 }, (cluster) => cluster.set('k', 1));
+    for (const id of ['n1', 'n2', 'n3']) rmSync(join(dataDir, id), { recursive: true });
+    writeFileSync(join(dataDir, 'n2'), 'no directory');
+    cpSync(join(other, 'n3'), join(dataDir, 'n3'), { recursive: true });
+    const foreign = filesBelow(join(dataDir, 'n3'));
+    mkdirSync(join(dataDir, 'n4', 'notes'));
+    writeFileSync(join(dataDir, 'n4', 'mine.wal'), 'text');
 
-  await withCluster({ dataDir }, async (cluster) => {
-    for (const id of ['n1', 'n2', 'n3', 'n4']) await cluster.removeNode(id);
-  });
+    await withCluster({ dataDir }, async (cluster) => {
+      for (const id of ['n1', 'n2', 'n3', 'n4']) await cluster.removeNode(id);
+    });
 
-  t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7']);
-  t.deepEqual(filesBelow(join(dataDir, 'n3')), foreign);
-  t.deepEqual(readdirSync(join(dataDir, 'n4')).sort(), ['mine.wal', 'notes']);
-  t.is(await contentsOf({ dataDir }), 'n5 n6 n7: 1');
-});
+    t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7']);
+    t.deepEqual(filesBelow(join(dataDir, 'n3')), foreign);
+    t.deepEqual(readdirSync(join(dataDir, 'n4')).sort(), ['mine.wal', 'notes']);
+    t.is(await contentsOf({ dataDir }), 'n5 n6 n7: 1');
+  },
+);
 
-soak('a directory that cannot be made adds no node', async (t) => {
-  const [dataDir, disk] = [directoryOf(t), directoryOf(t)];
-  writeFileSync(join(disk, 'file'), '');
+soak(
+  'addNode() fails with RAFT_STORAGE_FAILED and adds no node if the directory cannot be created',
+  async (t) => {
+    const [dataDir, disk] = [directoryOf(t), directoryOf(t)];
+    writeFileSync(join(disk, 'file'), '');
 
-  await withCluster({ dataDir, size: 1 }, async (cluster) => {
-    await cluster.set('k', 1);
-    const adding = cluster.addNode('x', { dataDir: join(disk, 'file', 'x') });
-    await t.throwsAsync(adding, { code: 'RAFT_STORAGE_FAILED' });
-    await cluster.addNode('x');
-  });
+    await withCluster({ dataDir, size: 1 }, async (cluster) => {
+      await cluster.set('k', 1);
+      const adding = cluster.addNode('x', { dataDir: join(disk, 'file', 'x') });
+      await t.throwsAsync(adding, { code: 'RAFT_STORAGE_FAILED' });
+      await cluster.addNode('x');
+    });
 
-  t.is(await contentsOf({ dataDir }), 'n1 x: 1');
-});
+    t.is(await contentsOf({ dataDir }), 'n1 x: 1');
+  },
+);
 
-soak('two clusters in one directory change apart', async (t) => {
+soak('two clusters that share a directory change their members independently', async (t) => {
   const dataDir = directoryOf(t);
   for (const nodes of [['a'], ['n1']]) {
     // Only an earlier release creates a cluster next to another one.
@@ -243,7 +265,7 @@ soak("a learner's replacement remains if the cluster closes right after the chan
   t.deepEqual(again.status().configuration, { voters: ['n1'], learners: ['new'] });
 });
 
-soak('a default name is passed over if its directory is taken', async (t) => {
+soak('resize() skips a default node name whose directory is already in use', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ ...patient, dataDir, size: 1 });
   await cluster.addNode('x', { dataDir: join(dataDir, 'n2') });

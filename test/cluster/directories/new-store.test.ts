@@ -1,6 +1,6 @@
 /**
- * A new store is not created in build output or next to an existing store's nodes, and a rejected
- * attempt leaves nothing behind. Existing stores in such places still open.
+ * Tests that a new store is not created in build output or next to an existing store's nodes, and
+ * that a rejected attempt leaves nothing behind. Existing stores in such places still open.
  */
 import { once } from 'node:events';
 import fs, { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -51,14 +51,17 @@ test.serial('a new store in build output is rejected before anything is created'
   await assertRejected(t, root, { dataDir, nodes: ['a', 'b'] }, /inside the build output/);
 });
 
-test.serial('a new store opens in a look-alike, or through a link out of the output', async (t) => {
-  const root = projectOf(t);
-  symlinkSync(directoryOf(t), join(root, '.next/data'));
+test.serial(
+  'a new store is allowed in a path that only resembles build output, or that a symlink leads out of it',
+  async (t) => {
+    const root = projectOf(t);
+    symlinkSync(directoryOf(t), join(root, '.next/data'));
 
-  for (const path of ['my.next', 'var/build/data', '.next/data']) {
-    t.is(await visit({ dataDir: join(root, path), size: 1 }), undefined);
-  }
-});
+    for (const path of ['my.next', 'var/build/data', '.next/data']) {
+      t.is(await visit({ dataDir: join(root, path), size: 1 }), undefined);
+    }
+  },
+);
 
 test.serial('an existing store in build output opens, with a warning', async (t) => {
   const root = projectOf(t);
@@ -81,20 +84,23 @@ test.serial('a backup is not restored into build output', async (t) => {
   t.regex(stderr, /inside the build output/);
 });
 
-test.serial('options that narrowly miss a store do not create an empty one', async (t) => {
-  const root = directoryOf(t);
-  const dataDir = join(root, 'data');
-  await visit({ dataDir, nodes: ['a'] });
+test.serial(
+  'a slightly wrong dataDir, size or nodes option is rejected instead of creating an empty store',
+  async (t) => {
+    const root = directoryOf(t);
+    const dataDir = join(root, 'data');
+    await visit({ dataDir, nodes: ['a'] });
 
-  await assertRejected(t, root, { dataDir, nodes: ['b'] }, /Omit 'size' and 'nodes'/);
-  await assertRejected(t, root, { dataDir, size: 3 }, /Omit 'size' and 'nodes'/);
-  await assertRejected(t, root, { dataDir: root }, /pass its 'dataDir' \(.*data\)/);
-  for (const path of [dataDir, join(dataDir, 'b'), join(dataDir, 'a/b')]) {
-    await assertRejected(t, root, { dataDir: { b: path }, nodes: ['b'] }, /contains node a/);
-  }
-  await t.throwsAsync(visit({ dataDir: join(dataDir, 'a') }), { code: 'RAFT_STORAGE_LOST' });
-  t.is(await visit({ dataDir }), 'kept');
-});
+    await assertRejected(t, root, { dataDir, nodes: ['b'] }, /Omit 'size' and 'nodes'/);
+    await assertRejected(t, root, { dataDir, size: 3 }, /Omit 'size' and 'nodes'/);
+    await assertRejected(t, root, { dataDir: root }, /pass its 'dataDir' \(.*data\)/);
+    for (const path of [dataDir, join(dataDir, 'b'), join(dataDir, 'a/b')]) {
+      await assertRejected(t, root, { dataDir: { b: path }, nodes: ['b'] }, /contains node a/);
+    }
+    await t.throwsAsync(visit({ dataDir: join(dataDir, 'a') }), { code: 'RAFT_STORAGE_LOST' });
+    t.is(await visit({ dataDir }), 'kept');
+  },
+);
 
 test.serial('renamed nodes are rejected after a membership change too @slow', async (t) => {
   const dataDir = directoryOf(t);
@@ -106,24 +112,30 @@ test.serial('renamed nodes are rejected after a membership change too @slow', as
   await assertRejected(t, dataDir, { dataDir, nodes: ['c'] }, /has b\. Omit 'size' and 'nodes'/);
 });
 
-test.serial('one path for a store whose nodes have their own paths is rejected', async (t) => {
-  const root = directoryOf(t);
-  await visit({ dataDir: { a: join(root, 'disk1'), b: join(root, 'disk2') }, nodes: ['a', 'b'] });
+test.serial(
+  'a single dataDir path is rejected for a store whose nodes each have their own path',
+  async (t) => {
+    const root = directoryOf(t);
+    await visit({ dataDir: { a: join(root, 'disk1'), b: join(root, 'disk2') }, nodes: ['a', 'b'] });
 
-  await assertRejected(t, root, { dataDir: root }, /contains node a/);
-});
+    await assertRejected(t, root, { dataDir: root }, /contains node a/);
+  },
+);
 
-test.serial('stores that are nested or side by side on purpose open @slow', async (t) => {
-  const [root, disk] = [directoryOf(t), directoryOf(t)];
-  await using _inner = await openStore({ ...small, dataDir: join(root, 'cache'), size: 1 });
+test.serial(
+  'stores that are deliberately nested or side by side open normally @slow',
+  async (t) => {
+    const [root, disk] = [directoryOf(t), directoryOf(t)];
+    await using _inner = await openStore({ ...small, dataDir: join(root, 'cache'), size: 1 });
 
-  for (const expected of [undefined, 'kept']) {
-    for (const dataDir of [root, join(root, 'jobs')]) t.is(await visit({ dataDir }), expected);
-    for (const name of ['orders', 'cache']) {
-      t.is(await visit({ dataDir: { a: join(disk, name) }, nodes: ['a'] }), expected);
+    for (const expected of [undefined, 'kept']) {
+      for (const dataDir of [root, join(root, 'jobs')]) t.is(await visit({ dataDir }), expected);
+      for (const name of ['orders', 'cache']) {
+        t.is(await visit({ dataDir: { a: join(disk, name) }, nodes: ['a'] }), expected);
+      }
     }
-  }
-});
+  },
+);
 
 test.serial('a store opens although another process creates its parent first', async (t) => {
   const parent = join(directoryOf(t), 'data');

@@ -1,4 +1,7 @@
-/** Any limit may change at a restart, and no stored write does. */
+/**
+ * Tests reopening a store with different limits, or from data format 3 (release 0.2.0). Neither may
+ * change the effect of a write that is already in the log.
+ */
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { bytesIn, contentsOf, unpack } from '../../releases/fixtures/stored.js';
@@ -8,7 +11,7 @@ import { soak, test } from '../../support/soak.js';
 const once = (order: number) => ({ once: { session: `order ${order}`, serial: 1 } });
 
 test.serial(
-  'a log is replayed under its own limits, and new ones count from then on @slow',
+  'the log is replayed under the limits that it was written with, and new limits apply only to later writes @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     let orders = 0;
@@ -31,47 +34,59 @@ test.serial(
   },
 );
 
-soak('a node that lags gets entries and a log above the present limits', async (t) => {
-  const dataDir = directoryOf(t);
-  const large = 'x'.repeat(200_000);
-  {
-    await using first = await createCluster({ dataDir, threads: 0 });
-    await first.crash('n3', { restart: false });
-    for (const key of ['a', 'b', 'c']) await first.set(key, large);
-  }
-  const low = { dataDir, threads: 0, entryBytesMax: 4_096, logBytesMax: 65_536, autostart: false };
-  for (const id of ['n1', 'n2', 'n3']) {
-    // Each directory comes to record the low limits.
-    await using alone = await createCluster(low);
-    await alone.restart(id);
-  }
+soak(
+  'a lagging node catches up on entries that exceed the current entryBytesMax and logBytesMax',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const large = 'x'.repeat(200_000);
+    {
+      await using first = await createCluster({ dataDir, threads: 0 });
+      await first.crash('n3', { restart: false });
+      for (const key of ['a', 'b', 'c']) await first.set(key, large);
+    }
+    const low = {
+      dataDir,
+      threads: 0,
+      entryBytesMax: 4_096,
+      logBytesMax: 65_536,
+      autostart: false,
+    };
+    for (const id of ['n1', 'n2', 'n3']) {
+      // Start each node alone, so that its directory records the low limits.
+      await using alone = await createCluster(low);
+      await alone.restart(id);
+    }
 
-  await using cluster = await createCluster(low);
-  await Promise.all([cluster.restart('n1'), cluster.restart('n3')]);
-  await cluster.set('d', 1);
+    await using cluster = await createCluster(low);
+    await Promise.all([cluster.restart('n1'), cluster.restart('n3')]);
+    await cluster.set('d', 1);
 
-  t.is(await cluster.get('c', { node: 'n3' }), large);
-  await t.throwsAsync(cluster.set('e', large), { code: 'RAFT_VALUE_TOO_LARGE' });
-});
+    t.is(await cluster.get('c', { node: 'n3' }), large);
+    await t.throwsAsync(cluster.set('e', large), { code: 'RAFT_VALUE_TOO_LARGE' });
+  },
+);
 
-soak('a log of format 3 keeps its limits, also for a later start and node', async (t) => {
-  const { dataDir, expected } = unpack(t, '059256b-limits');
-  const before = bytesIn(dataDir);
+soak(
+  'a format 3 log is replayed under its original limits, also on later starts and on a new node',
+  async (t) => {
+    const { dataDir, expected } = unpack(t, '059256b-limits');
+    const before = bytesIn(dataDir);
 
-  t.is((await balsaHere(['get', 'sold', '--data-dir', dataDir])).stdout, `${expected.sold}\n`);
-  t.deepEqual(bytesIn(dataDir), before);
-  for (const sessionsMax of [1_000, 1]) {
-    await using cluster = await createCluster({ dataDir, threads: 0, sessionsMax });
-    await cluster.addNode();
-    t.deepEqual(await contentsOf(cluster), expected);
-    await cluster.waitForConverged();
-  }
+    t.is((await balsaHere(['get', 'sold', '--data-dir', dataDir])).stdout, `${expected.sold}\n`);
+    t.deepEqual(bytesIn(dataDir), before);
+    for (const sessionsMax of [1_000, 1]) {
+      await using cluster = await createCluster({ dataDir, threads: 0, sessionsMax });
+      await cluster.addNode();
+      t.deepEqual(await contentsOf(cluster), expected);
+      await cluster.waitForConverged();
+    }
 
-  // A guest of that release reads this file.
-  t.is(JSON.parse(`${bytesIn(dataDir).get('n1/members.json')}`).format, 3);
-});
+    // A client process of that release reads this file.
+    t.is(JSON.parse(`${bytesIn(dataDir).get('n1/members.json')}`).format, 3);
+  },
+);
 
-soak('a command writes to a closed directory of format 3 without a flag', async (t) => {
+soak('balsa set writes to a closed format 3 directory without needing --upgrade', async (t) => {
   const { dataDir, expected } = unpack(t, '059256b-limits');
 
   t.is((await balsaHere(['set', 'new', 'key', '--data-dir', dataDir])).stderr, '');
@@ -81,7 +96,7 @@ soak('a command writes to a closed directory of format 3 without a flag', async 
 });
 
 test.serial(
-  'an upgrade leaves the names of the nodes where release 0.2.0 reads them',
+  'an upgrade keeps the node names in members.json, where release 0.2.0 reads them',
   async (t) => {
     const { dataDir, expected } = unpack(t, '059256b-named');
 

@@ -1,4 +1,4 @@
-/** A start that is refused leaves every directory and every byte as it was. */
+/** Tests that a start that fails leaves every directory and file exactly as it was. */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -59,28 +59,34 @@ test.serial(
   },
 );
 
-test.serial('a directory knows its nodes', async (t) => {
-  for (const nodes of [['n1'], ['n1', 'n2', 'n3', 'n4', 'n5'], ['b', 'a']]) {
-    const dataDir = join(await closedCluster(t, { nodes, threads: 0 }), 'data');
+test.serial(
+  'a cluster reopened without size or nodes gets its node names from the directory',
+  async (t) => {
+    for (const nodes of [['n1'], ['n1', 'n2', 'n3', 'n4', 'n5'], ['b', 'a']]) {
+      const dataDir = join(await closedCluster(t, { nodes, threads: 0 }), 'data');
 
-    await using cluster = await createCluster({ dataDir, threads: 0 });
+      await using cluster = await createCluster({ dataDir, threads: 0 });
 
-    t.deepEqual([cluster.nodes, await cluster.get('a')], [nodes, 1]);
-  }
-});
+      t.deepEqual([cluster.nodes, await cluster.get('a')], [nodes, 1]);
+    }
+  },
+);
 
-test.serial('a lost node is a warning, and a lost majority makes no directories', async (t) => {
-  const folder = await closedCluster(t);
-  const dataDir = join(folder, 'data');
-  rmSync(join(dataDir, 'n1'), { recursive: true });
-  const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
-  await (await createCluster({ dataDir })).close();
-  t.regex((await warning).message, /running without n1, which could not start: .* log rebuild/);
+test.serial(
+  'a lost node causes a warning, and a lost majority fails the start without creating directories',
+  async (t) => {
+    const folder = await closedCluster(t);
+    const dataDir = join(folder, 'data');
+    rmSync(join(dataDir, 'n1'), { recursive: true });
+    const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
+    await (await createCluster({ dataDir })).close();
+    t.regex((await warning).message, /running without n1, which could not start: .* log rebuild/);
 
-  for (const id of ['n1', 'n3']) rmSync(join(dataDir, id), { recursive: true });
+    for (const id of ['n1', 'n3']) rmSync(join(dataDir, id), { recursive: true });
 
-  await isRefused(t, folder, {}, 'RAFT_STORAGE_LOST');
-});
+    await isRefused(t, folder, {}, 'RAFT_STORAGE_LOST');
+  },
+);
 
 test.serial(
   'opening a cluster that is in use is rejected, and the cluster keeps running',
@@ -95,17 +101,22 @@ test.serial(
   },
 );
 
-test.serial('a new or restored cluster whose modules do not fit is taken back', async (t) => {
-  const restoreFrom = join(await closedCluster(t, { stateMachine: listMachine }), 'export.balsa');
-  const folder = directoryOf(t);
-  const stateMachine = machineWith(t, "name: 'other'");
+test.serial(
+  'a new or restored cluster whose state machine or worker module is unusable leaves no files behind',
+  async (t) => {
+    const restoreFrom = join(await closedCluster(t, { stateMachine: listMachine }), 'export.balsa');
+    const folder = directoryOf(t);
+    const stateMachine = machineWith(t, "name: 'other'");
 
-  await isRefused(t, folder, { stateMachine: missing }, 'RAFT_MACHINE_FAILED');
-  await isRefused(t, folder, { worker: missing, threads: 3 }, 'RAFT_WORKER_FAILED');
-  await isRefused(t, folder, { restoreFrom, stateMachine }, 'RAFT_WRONG_MACHINE');
-});
+    await isRefused(t, folder, { stateMachine: missing }, 'RAFT_MACHINE_FAILED');
+    await isRefused(t, folder, { worker: missing, threads: 3 }, 'RAFT_WORKER_FAILED');
+    await isRefused(t, folder, { restoreFrom, stateMachine }, 'RAFT_WRONG_MACHINE');
+  },
+);
 
-/** Lets the next call of a method run `instead`, which gets the original call. */
+/**
+ * Makes the next call of a method run `instead`, which receives a function for the original call.
+ */
 function replaceOnce(t: ExecutionContext, owner, name: string, instead): void {
   const original = owner[name];
   const restore = (): void => {
@@ -118,38 +129,44 @@ function replaceOnce(t: ExecutionContext, owner, name: string, instead): void {
   };
 }
 
-test.serial('a new store whose start fails keeps what a peer has written meanwhile', async (t) => {
-  const options = { dataDir: directoryOf(t), shared: true, size: 1, threads: 0 };
-  replaceOnce(t, Assembly.prototype, 'start', async (start) => {
-    await start();
-    await using peer = await openStore(options);
-    await peer.set('a', 1);
-    throw new Error('a late failure');
-  });
+test.serial(
+  'if the start of a new shared store fails, what a client process has already written is kept',
+  async (t) => {
+    const options = { dataDir: directoryOf(t), shared: true, size: 1, threads: 0 };
+    replaceOnce(t, Assembly.prototype, 'start', async (start) => {
+      await start();
+      await using peer = await openStore(options);
+      await peer.set('a', 1);
+      throw new Error('a late failure');
+    });
 
-  await t.throwsAsync(openStore(options), { message: 'a late failure' });
+    await t.throwsAsync(openStore(options), { message: 'a late failure' });
 
-  await using store = await openStore(options);
-  t.is(await store.get('a'), 1);
-});
+    await using store = await openStore(options);
+    t.is(await store.get('a'), 1);
+  },
+);
 
-test.serial('a restored cluster that another process has used is not taken back', async (t) => {
-  const restoreFrom = join(await closedCluster(t), 'export.balsa');
-  const options = { dataDir: directoryOf(t), threads: 0 };
-  replaceOnce(t, NodeDirectories.prototype, 'open', async (open) => {
-    {
-      await using other = await createCluster(options);
-      await other.set('b', 2);
-    }
-    await open();
-    throw new Error('a late failure');
-  });
+test.serial(
+  'a failed restore is not rolled back if another cluster has used the directory in the meantime',
+  async (t) => {
+    const restoreFrom = join(await closedCluster(t), 'export.balsa');
+    const options = { dataDir: directoryOf(t), threads: 0 };
+    replaceOnce(t, NodeDirectories.prototype, 'open', async (open) => {
+      {
+        await using other = await createCluster(options);
+        await other.set('b', 2);
+      }
+      await open();
+      throw new Error('a late failure');
+    });
 
-  await t.throwsAsync(createCluster({ ...options, restoreFrom }), { message: 'a late failure' });
+    await t.throwsAsync(createCluster({ ...options, restoreFrom }), { message: 'a late failure' });
 
-  await using cluster = await createCluster(options);
-  t.deepEqual(await cluster.getMany(['a', 'b']), [1, 2]);
-});
+    await using cluster = await createCluster(options);
+    t.deepEqual(await cluster.getMany(['a', 'b']), [1, 2]);
+  },
+);
 
 test.serial(
   'a failed start keeps a state machine that was recorded before it acquired the locks',
@@ -169,47 +186,59 @@ test.serial(
   },
 );
 
-test.serial('a machine that cannot restore the state does not claim the directory', async (t) => {
-  const own = { stateMachine: machineWith(t, ''), threads: 0 };
-  const restoreFrom = join(await closedCluster(t, own), 'export.balsa');
-  const dataDir = join(await closedCluster(t, { ...own, restoreFrom }), 'data');
-  const stateMachine = machineWith(t, "name: 'other', restore() { throw new Error('not mine'); }");
+test.serial(
+  'a state machine that fails to restore the snapshot is not recorded in the directory',
+  async (t) => {
+    const own = { stateMachine: machineWith(t, ''), threads: 0 };
+    const restoreFrom = join(await closedCluster(t, own), 'export.balsa');
+    const dataDir = join(await closedCluster(t, { ...own, restoreFrom }), 'data');
+    const stateMachine = machineWith(
+      t,
+      "name: 'other', restore() { throw new Error('not mine'); }",
+    );
 
-  await t.throwsAsync(createCluster({ dataDir, stateMachine }), { code: 'RAFT_MACHINE_FAILED' });
+    await t.throwsAsync(createCluster({ dataDir, stateMachine }), { code: 'RAFT_MACHINE_FAILED' });
 
-  await t.notThrowsAsync(async () => (await createCluster({ dataDir, ...own })).close());
-});
+    await t.notThrowsAsync(async () => (await createCluster({ dataDir, ...own })).close());
+  },
+);
 
-test.serial('data of an earlier release is not upgraded for modules that do not fit', async (t) => {
-  const { folder, dataDir } = unpack(t, '015d181-machine');
-  const other = machineWith(t, "name: 'other'");
-  const broken = machineWith(t, "name: 'list 1', restore() { throw new Error('not mine'); }");
-  const own = { stateMachine: listMachine };
+test.serial(
+  "an earlier release's directory is not upgraded if the start fails because of a wrong module",
+  async (t) => {
+    const { folder, dataDir } = unpack(t, '015d181-machine');
+    const other = machineWith(t, "name: 'other'");
+    const broken = machineWith(t, "name: 'list 1', restore() { throw new Error('not mine'); }");
+    const own = { stateMachine: listMachine };
 
-  const message = await isRefused(t, folder, { stateMachine: other }, 'RAFT_WRONG_MACHINE');
-  await isRefused(t, folder, {}, 'RAFT_WRONG_MACHINE');
-  await isRefused(t, folder, { stateMachine: broken }, 'RAFT_MACHINE_FAILED');
-  await isRefused(t, folder, { ...own, machines: { more: missing } }, 'RAFT_MACHINE_FAILED');
-  await isRefused(t, folder, { ...own, worker: missing, threads: 1 }, 'RAFT_WORKER_FAILED');
+    const message = await isRefused(t, folder, { stateMachine: other }, 'RAFT_WRONG_MACHINE');
+    await isRefused(t, folder, {}, 'RAFT_WRONG_MACHINE');
+    await isRefused(t, folder, { stateMachine: broken }, 'RAFT_MACHINE_FAILED');
+    await isRefused(t, folder, { ...own, machines: { more: missing } }, 'RAFT_MACHINE_FAILED');
+    await isRefused(t, folder, { ...own, worker: missing, threads: 1 }, 'RAFT_WORKER_FAILED');
 
-  t.true(message.startsWith(dataDir), message);
-});
+    t.true(message.startsWith(dataDir), message);
+  },
+);
 
 for (const name of ['015d181-closed', '8a61e6b-json']) {
-  test.serial(`balsa migrate leaves ${name} as it is, unless it is the target`, async (t) => {
-    const { folder, dataDir } = unpack(t, name);
-    const copy = join(directoryOf(t), 'copy');
-    const before = diskOf(folder);
-    const migrate = async (from: string, to: string, ...flags: string[]): Promise<unknown> =>
-      (await balsaHere(['migrate', '--from', from, '--to', to, ...flags])).exitCode;
+  test.serial(
+    `balsa migrate does not change the old directory ${name} as a source, in a dry run or when rejected`,
+    async (t) => {
+      const { folder, dataDir } = unpack(t, name);
+      const copy = join(directoryOf(t), 'copy');
+      const before = diskOf(folder);
+      const migrate = async (from: string, to: string, ...flags: string[]): Promise<unknown> =>
+        (await balsaHere(['migrate', '--from', from, '--to', to, ...flags])).exitCode;
 
-    t.is(await migrate(dataDir, copy, '--dry-run'), 0);
-    t.is(await migrate(dataDir, copy), 0);
-    const copied = diskOf(copy);
-    t.is(await migrate(copy, dataDir, '--dry-run', '--replace'), 0);
-    t.true(diskOf(copy) === copied);
-    t.is(await migrate(copy, dataDir), 2);
+      t.is(await migrate(dataDir, copy, '--dry-run'), 0);
+      t.is(await migrate(dataDir, copy), 0);
+      const copied = diskOf(copy);
+      t.is(await migrate(copy, dataDir, '--dry-run', '--replace'), 0);
+      t.true(diskOf(copy) === copied);
+      t.is(await migrate(copy, dataDir), 2);
 
-    t.true(diskOf(folder) === before);
-  });
+      t.true(diskOf(folder) === before);
+    },
+  );
 }

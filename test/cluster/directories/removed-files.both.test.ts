@@ -1,4 +1,7 @@
-/** Somebody removes files of a running cluster. Only real files can lose their name. */
+/**
+ * Tests that a running cluster notices when its files are deleted or moved. The tests use the real
+ * file system, where an open file stays writable after it is unlinked.
+ */
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -25,7 +28,7 @@ async function start(
   return { cluster, dataDir, failed };
 }
 
-/** Writes until a write fails. The time limit of the test ends a cluster that never notices. */
+/** Writes until a write fails. If the cluster never notices, the test times out. */
 async function firstFailure(cluster: Cluster): Promise<RaftError> {
   for (;;) {
     const error = await cluster.set('after', 1, { timeoutMs: 1_000 }).catch((found) => found);
@@ -56,39 +59,45 @@ const removals: readonly (readonly [string, (dataDir: string) => void, ClusterOp
     { threads: 1, syncPolicy: 'interval' },
   ],
   ['loses its logs', (dataDir) => removeAll(dataDir, '.wal'), { syncPolicy: 'none' }],
-  ['loses its identities', (dataDir) => removeAll(dataDir, '.json'), { threads: 1 }],
+  ['loses its identity files', (dataDir) => removeAll(dataDir, '.json'), { threads: 1 }],
 ];
 
 for (const [what, remove, options] of removals) {
-  soak(`a cluster whose dataDir ${what} stops, and says so`, async (t) => {
-    const { cluster, dataDir, failed } = await start(t, options);
+  soak(
+    `if a running cluster's dataDir ${what}, every node stops with RAFT_STORAGE_LOST`,
+    async (t) => {
+      const { cluster, dataDir, failed } = await start(t, options);
 
-    remove(dataDir);
+      remove(dataDir);
+      await firstFailure(cluster);
+      await cluster.close();
+
+      t.deepEqual(
+        failed.sort(),
+        ['n1', 'n2', 'n3'].map((id) => `${id} RAFT_STORAGE_LOST`),
+      );
+    },
+  );
+}
+
+test.serial(
+  'a node whose snapshot file is deleted stops with RAFT_STORAGE_LOST @slow',
+  async (t) => {
+    const sizes = { size: 1, entryBytesMax: 4096, checkpointBytes: 4096 };
+    const { cluster, dataDir, failed } = await start(t, sizes);
+    while (!readdirSync(join(dataDir, 'n1')).some((name) => name.endsWith('.snapshot'))) {
+      await cluster.set('filler', 'x'.repeat(500));
+    }
+
+    removeAll(dataDir, '.snapshot');
     await firstFailure(cluster);
     await cluster.close();
 
-    t.deepEqual(
-      failed.sort(),
-      ['n1', 'n2', 'n3'].map((id) => `${id} RAFT_STORAGE_LOST`),
-    );
-  });
-}
+    t.deepEqual(failed, ['n1 RAFT_STORAGE_LOST']);
+  },
+);
 
-test.serial('a node whose snapshot is removed stops @slow', async (t) => {
-  const sizes = { size: 1, entryBytesMax: 4096, checkpointBytes: 4096 };
-  const { cluster, dataDir, failed } = await start(t, sizes);
-  while (!readdirSync(join(dataDir, 'n1')).some((name) => name.endsWith('.snapshot'))) {
-    await cluster.set('filler', 'x'.repeat(500));
-  }
-
-  removeAll(dataDir, '.snapshot');
-  await firstFailure(cluster);
-  await cluster.close();
-
-  t.deepEqual(failed, ['n1 RAFT_STORAGE_LOST']);
-});
-
-soak('a node whose directory is removed stops, and the others go on', async (t) => {
+soak('a node whose directory is deleted stops, while the others keep serving', async (t) => {
   const { cluster, dataDir, failed } = await start(t, {});
   const leader = await cluster.waitForLeader();
 
@@ -100,17 +109,20 @@ soak('a node whose directory is removed stops, and the others go on', async (t) 
 });
 
 for (const threads of [3, 1, 0]) {
-  soak(`a removal just before close is reported, on ${threads} threads`, async (t) => {
-    const { cluster, dataDir, failed } = await start(t, { threads });
+  soak(
+    `deleting the dataDir just before close() is still reported (threads: ${threads})`,
+    async (t) => {
+      const { cluster, dataDir, failed } = await start(t, { threads });
 
-    removeInUse(dataDir);
-    await cluster.close();
+      removeInUse(dataDir);
+      await cluster.close();
 
-    t.is(failed.length, 3);
-  });
+      t.is(failed.length, 3);
+    },
+  );
 
   soak(
-    `the first write after quiescence fails with an unknown outcome, on ${threads} threads`,
+    `if the dataDir is moved while the cluster is idle, the next write fails with an unknown outcome (threads: ${threads})`,
     async (t) => {
       const { cluster, dataDir } = await start(t, { threads });
       await quiescence(cluster);

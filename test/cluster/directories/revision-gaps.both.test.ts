@@ -1,4 +1,8 @@
-/** No revision and no fencing token goes back in silence when a store loses writes. */
+/**
+ * Tests that revisions and fencing tokens are never reused when a store loses writes, for example
+ * by being restored from a backup. The revision skips ahead, and reading or watching a revision in
+ * the resulting gap fails with RAFT_COMPACTED.
+ */
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -69,7 +73,7 @@ const ways: Record<string, (paths: Paths) => Promise<ClusterOptions>> = {
 
 for (const [at, [way, restore]] of Object.entries(ways).entries()) {
   (at === 0 ? test.serial : soak)(
-    `after ${way}, numbers rise and the gap fails @slow`,
+    `after ${way}, revisions and fencing tokens skip ahead, and reads in the gap fail @slow`,
     async (t) => {
       const { first, kept, lost, token, ...paths } = await lose(t);
 
@@ -101,7 +105,7 @@ for (const [at, [way, restore]] of Object.entries(ways).entries()) {
 
 for (const place of ['memory', 'a data directory']) {
   test.serial(
-    `a new store in ${place} accepts no revision of the one that was wiped`,
+    `a new store in ${place} does not accept a revision from the deleted store that it replaces`,
     async (t) => {
       const dataDir = join(directoryOf(t), 'data');
       const open = () =>
@@ -127,56 +131,65 @@ for (const place of ['memory', 'a data directory']) {
   );
 }
 
-test.serial('watches and reads from before the first write survive a snapshot', async (t) => {
-  const restoreFrom = join(directoryOf(t), 'backup');
-  const first = await createCluster({ ...options, size: 1 });
-  const early = first.watch('a');
-  await first.transaction(async (tx) => tx.set('a', await tx.count({})));
-  t.like((await early.next()).value.changes, [{ value: 0 }]);
-  await first.exportSnapshot(restoreFrom);
-  await first.close();
+test.serial(
+  'watches and reads from before the first write still work after an export and restore',
+  async (t) => {
+    const restoreFrom = join(directoryOf(t), 'backup');
+    const first = await createCluster({ ...options, size: 1 });
+    const early = first.watch('a');
+    await first.transaction(async (tx) => tx.set('a', await tx.count({})));
+    t.like((await early.next()).value.changes, [{ value: 0 }]);
+    await first.exportSnapshot(restoreFrom);
+    await first.close();
 
-  await using cluster = await createCluster({ ...options, size: 1, restoreFrom });
-  const { createRevision } = await cluster.entry('a');
+    await using cluster = await createCluster({ ...options, size: 1, restoreFrom });
+    const { createRevision } = await cluster.entry('a');
 
-  t.is(await cluster.count({}, { revision: 1 }), 0);
-  for (const since of [0, 1, createRevision - 1]) {
-    await using watch = cluster.watch('a', { since });
-    t.like((await watch.next()).value, { revision: createRevision });
-  }
-});
-
-soak('each restore goes on above the one before, and gaps outlast snapshots', async (t) => {
-  const { backup, lost, first } = await lose(t);
-  const again = join(directoryOf(t), 'again');
-  await using one = await createCluster({ ...options, restoreFrom: backup });
-  await one.set('a', 5);
-  await one.exportSnapshot(again);
-  const tokens = [await tokenOf(one)];
-
-  for (const restoreFrom of [backup, again, again]) {
-    await using cluster = await createCluster({ restoreFrom, requestTimeoutMs: 60_000 });
-    const token = await tokenOf(cluster);
-    const node = await cluster.addNode();
-    for (const revision of [lost, ...tokens]) {
-      await t.throwsAsync(cluster.get('a', { revision, node }), { code: 'RAFT_COMPACTED' });
+    t.is(await cluster.count({}, { revision: 1 }), 0);
+    for (const since of [0, 1, createRevision - 1]) {
+      await using watch = cluster.watch('a', { since });
+      t.like((await watch.next()).value, { revision: createRevision });
     }
-    t.is(await cluster.get('a', { revision: first, node }), 1);
-    t.true(token > Math.max(...tokens));
-    tokens.push(token);
-  }
-});
+  },
+);
 
-soak('a compaction into the gap names a revision that can be read', async (t) => {
-  const { backup, first, lost } = await lose(t);
-  await using cluster = await createCluster({ ...options, restoreFrom: backup });
+soak(
+  "each restore continues above the previous one's revisions, and earlier gaps survive in snapshots",
+  async (t) => {
+    const { backup, lost, first } = await lose(t);
+    const again = join(directoryOf(t), 'again');
+    await using one = await createCluster({ ...options, restoreFrom: backup });
+    await one.set('a', 5);
+    await one.exportSnapshot(again);
+    const tokens = [await tokenOf(one)];
 
-  await cluster.compact(lost);
+    for (const restoreFrom of [backup, again, again]) {
+      await using cluster = await createCluster({ restoreFrom, requestTimeoutMs: 60_000 });
+      const token = await tokenOf(cluster);
+      const node = await cluster.addNode();
+      for (const revision of [lost, ...tokens]) {
+        await t.throwsAsync(cluster.get('a', { revision, node }), { code: 'RAFT_COMPACTED' });
+      }
+      t.is(await cluster.get('a', { revision: first, node }), 1);
+      t.true(token > Math.max(...tokens));
+      tokens.push(token);
+    }
+  },
+);
 
-  const { details } = await t.throwsAsync(cluster.get('a', { revision: first }));
-  t.is(await cluster.get('a', { revision: details.revision }), 2);
-  t.is(cluster.peek('a'), 2);
-});
+soak(
+  'after a compaction into the gap, RAFT_COMPACTED reports a revision that can be read',
+  async (t) => {
+    const { backup, first, lost } = await lose(t);
+    await using cluster = await createCluster({ ...options, restoreFrom: backup });
+
+    await cluster.compact(lost);
+
+    const { details } = await t.throwsAsync(cluster.get('a', { revision: first }));
+    t.is(await cluster.get('a', { revision: details.revision }), 2);
+    t.is(cluster.peek('a'), 2);
+  },
+);
 
 test('a revision skip follows the wall clock, or takes a fixed step if the clock is implausible', (t) => {
   const machine = new StateMachine();
@@ -208,17 +221,20 @@ test.serial(
   },
 );
 
-soak('a watch does not fail because nodes replay their logs, or lag', async (t) => {
-  const { dataDir, token } = await lose(t);
-  await using cluster = await createCluster({ ...options, dataDir, autostart: false });
+soak(
+  'a watch from a valid revision does not fail while nodes are replaying their logs or lagging',
+  async (t) => {
+    const { dataDir, token } = await lose(t);
+    await using cluster = await createCluster({ ...options, dataDir, autostart: false });
 
-  await using watch = cluster.watch('a', { since: token });
-  await cluster.restart(['n1', 'n2']);
-  const { revision } = await cluster.set('a', 4);
-  await cluster.set('a', 5);
-  await cluster.restart('n3');
-  await using pinned = cluster.watch('a', { since: revision, node: 'n3' });
+    await using watch = cluster.watch('a', { since: token });
+    await cluster.restart(['n1', 'n2']);
+    const { revision } = await cluster.set('a', 4);
+    await cluster.set('a', 5);
+    await cluster.restart('n3');
+    await using pinned = cluster.watch('a', { since: revision, node: 'n3' });
 
-  t.like((await watch.next()).value, { revision });
-  t.like((await pinned.next()).value, { revision: revision + 1 });
-});
+    t.like((await watch.next()).value, { revision });
+    t.like((await pinned.next()).value, { revision: revision + 1 });
+  },
+);

@@ -1,6 +1,6 @@
 /**
- * A process with a whole cluster that is killed at any instruction, again and again: while it
- * starts, while it writes, takes snapshots and trims.
+ * Tests durability by repeatedly killing a process that runs a whole cluster, at random moments:
+ * during startup, writes, snapshots and log trimming.
  */
 
 import { spawn } from 'node:child_process';
@@ -19,13 +19,15 @@ const kills = trials(10, 40);
 const keys = 8;
 const writer = fileURLToPath(new URL('../fixtures/write-cluster-until-killed.js', import.meta.url));
 
-/** What the processes so far were told, by key. */
+/** Tracks the last acknowledged value of each key across all runs. */
 class Ledger {
   readonly acknowledged: number[] = new Array(keys).fill(0);
   reads = 0;
   total = 0;
 
-  /** At most one write a key was under way: it may have been done. */
+  /**
+   * Checks one output line. One write per key may have been in flight, and may have been applied.
+   */
   take(line: string): void {
     const [word, ...numbers] = line.split(' ');
     const [at = 0, n = 0] = numbers.map(Number);
@@ -38,7 +40,7 @@ class Ledger {
   }
 }
 
-/** Runs a process until it has said so much, or for so long, and kills it. */
+/** Runs the process, and kills it after a random time or number of output lines. */
 async function runUntilKilled(dataDir: string, ledger: Ledger, prng: Prng): Promise<void> {
   const child = spawn(process.execPath, [writer, dataDir, String(keys)], {
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -1,4 +1,4 @@
-/** A directory and an export record the codec of their values. */
+/** Tests that a data directory and an export record the codec of their values. */
 import { join } from 'node:path';
 import { type ClusterOptions, createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
@@ -23,7 +23,7 @@ async function writeJson(folder: string): Promise<{ dataDir: string; restoreFrom
 }
 
 test.serial(
-  'the recorded codec is the default, and another one changes nothing @slow',
+  'the recorded codec is used by default, and a different one is rejected without changing any file @slow',
   async (t) => {
     const folder = directoryOf(t);
     const { dataDir, restoreFrom } = await writeJson(folder);
@@ -43,7 +43,7 @@ test.serial(
   },
 );
 
-soak('the commands that copy values pass the codec on', async (t) => {
+soak('snapshot export, snapshot import and migrate preserve the codec', async (t) => {
   const folder = directoryOf(t);
   const { dataDir } = await writeJson(folder);
   const [file = '', imported = '', copy = ''] = ['a', 'b', 'c'].map((name) => join(folder, name));
@@ -55,16 +55,19 @@ soak('the commands that copy values pass the codec on', async (t) => {
   t.deepEqual(await lateIn({ dataDir: copy }), late);
 });
 
-soak('data of format 2 gets only a codec that is stated and fits its values', async (t) => {
-  const { folder, dataDir } = unpack(t, '8a61e6b-json');
+soak(
+  'a format 2 directory records a codec only once one is specified that can decode its values',
+  async (t) => {
+    const { folder, dataDir } = unpack(t, '8a61e6b-json');
 
-  await t.throwsAsync(lateIn({ dataDir }));
-  await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }));
-  t.deepEqual(await lateIn({ dataDir, codec: 'bytes' }), new TextEncoder().encode('{"is":true}'));
-  await balsaHere(['migrate', '--from', dataDir, '--to', join(folder, 'copy')]);
+    await t.throwsAsync(lateIn({ dataDir }));
+    await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }));
+    t.deepEqual(await lateIn({ dataDir, codec: 'bytes' }), new TextEncoder().encode('{"is":true}'));
+    await balsaHere(['migrate', '--from', dataDir, '--to', join(folder, 'copy')]);
 
-  t.deepEqual(await lateIn({ dataDir: join(folder, 'copy'), codec: 'json' }), late);
-  t.deepEqual(await lateIn({ dataDir, codec: 'json' }), late);
-  t.deepEqual(await lateIn({ dataDir }), late);
-  await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }), refusal);
-});
+    t.deepEqual(await lateIn({ dataDir: join(folder, 'copy'), codec: 'json' }), late);
+    t.deepEqual(await lateIn({ dataDir, codec: 'json' }), late);
+    t.deepEqual(await lateIn({ dataDir }), late);
+    await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }), refusal);
+  },
+);

@@ -1,4 +1,7 @@
-/** A cluster that has run never gives way to an empty one, nor to an earlier one. */
+/**
+ * Tests that when node directories are lost, copied or outdated, a cluster is never silently
+ * replaced by an empty one or by an older copy of itself.
+ */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster, openStore } from '../../../src/index.js';
@@ -22,13 +25,13 @@ function writeAll(options: object, value: unknown): Promise<unknown> {
 }
 
 const traces: Readonly<Record<string, (dataDir: string) => string | undefined>> = {
-  'a log without its identity': (dataDir) => rmSync(join(dataDir, 'n1', 'identity.json')),
+  'a log but no identity file': (dataDir) => rmSync(join(dataDir, 'n1', 'identity.json')),
   'a node under another name': (dataDir) => renameSync(join(dataDir, 'n1'), join(dataDir, 'old')),
-  'a damaged signpost': (dataDir) => {
+  'only a damaged members.json': (dataDir) => {
     lose(join(dataDir, 'n1'));
     writeFileSync(join(dataDir, 'members.json'), '');
   },
-  'the files of a node itself': (dataDir) => join(dataDir, 'n1'),
+  "a single node's files": (dataDir) => join(dataDir, 'n1'),
 };
 
 for (const [what, leave] of Object.entries(traces)) {
@@ -46,7 +49,7 @@ for (const [what, leave] of Object.entries(traces)) {
 }
 
 test.serial(
-  'with a lost node, a start with the wrong size gets an error that gives the right size @slow',
+  'with a lost node, a start with the wrong size is rejected and advises omitting size @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     await writeAll({ dataDir, threads: 0 }, 1);
@@ -63,7 +66,7 @@ test.serial(
 );
 
 test.serial(
-  'all commands and starts see the same nodes when a copied node directory is present @slow',
+  "status, member list and log verify ignore a backup copy of a node's directory @slow",
   async (t) => {
     const dataDir = directoryOf(t);
     await writeAll({ dataDir, threads: 0 }, 1);
@@ -80,39 +83,45 @@ test.serial(
   },
 );
 
-soak('disks that are replaced one after the other keep leading to the store', async (t) => {
-  const { on, options } = spread(directoryOf(t));
-  await withCluster(options, async (cluster) => {
-    await cluster.set('k', 1);
-    for (const [id, disk] of Object.entries({ b: 2, c: 3 })) {
-      await cluster.crash(id, { restart: false });
+soak(
+  'the original options still open the store after its disks were replaced one by one',
+  async (t) => {
+    const { on, options } = spread(directoryOf(t));
+    await withCluster(options, async (cluster) => {
+      await cluster.set('k', 1);
+      for (const [id, disk] of Object.entries({ b: 2, c: 3 })) {
+        await cluster.crash(id, { restart: false });
+        lose(on(disk));
+        await cluster.replaceNode(id, { name: `${id}-2`, dataDir: `${on(disk)}-2` });
+      }
+    });
+
+    lose(on(1));
+
+    t.is(await contentsOf(options), 'a b-2 c-2, a is down: 1');
+  },
+);
+
+soak(
+  'nodes excluded by a recovery never serve their old data again, once a start has seen them',
+  async (t) => {
+    const root = directoryOf(t);
+    const { on, options } = spread(root);
+    await writeAll(options, 'old');
+    for (const disk of [2, 3]) renameSync(on(disk), join(root, `away${disk}`));
+    const paths = Object.entries(options.dataDir).map((pair) => pair.join('='));
+    await balsaHere(['member', 'recover', ...paths, '--accept-data-loss']);
+    for (const disk of [2, 3]) {
       lose(on(disk));
-      await cluster.replaceNode(id, { name: `${id}-2`, dataDir: `${on(disk)}-2` });
+      renameSync(join(root, `away${disk}`), on(disk));
     }
-  });
+    await writeAll(options, 'new');
 
-  lose(on(1));
+    lose(on(1));
 
-  t.is(await contentsOf(options), 'a b-2 c-2, a is down: 1');
-});
-
-soak('nodes that a recovery gave up never serve again, once a start has seen them', async (t) => {
-  const root = directoryOf(t);
-  const { on, options } = spread(root);
-  await writeAll(options, 'old');
-  for (const disk of [2, 3]) renameSync(on(disk), join(root, `away${disk}`));
-  const paths = Object.entries(options.dataDir).map((pair) => pair.join('='));
-  await balsaHere(['member', 'recover', ...paths, '--accept-data-loss']);
-  for (const disk of [2, 3]) {
-    lose(on(disk));
-    renameSync(join(root, `away${disk}`), on(disk));
-  }
-  await writeAll(options, 'new');
-
-  lose(on(1));
-
-  await t.throwsAsync(createCluster(options), { code: 'RAFT_STORAGE_LOST' });
-});
+    await t.throwsAsync(createCluster(options), { code: 'RAFT_STORAGE_LOST' });
+  },
+);
 
 soak('two separate recoveries of one cluster are rejected until one is moved away', async (t) => {
   const root = directoryOf(t);
@@ -159,7 +168,7 @@ soak(
   },
 );
 
-soak('old copies of a majority do not outvote the one node that has everything', async (t) => {
+soak('outdated copies of two nodes do not outvote the one node that has every write', async (t) => {
   const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
   await writeAll({ dataDir }, 'old');
   cpSync(dataDir, copy, { recursive: true });
@@ -182,7 +191,7 @@ soak('old copies of a majority do not outvote the one node that has everything',
   t.is(await contentsOf({ dataDir, ...hasty }), 'n1 n2 n3: new');
 });
 
-soak('the logs supply the nodes missing from the only readable membership record', async (t) => {
+soak('nodes missing from the only readable members.json are found through the logs', async (t) => {
   const [dataDir, away] = [directoryOf(t), join(directoryOf(t), 'n4')];
   await withCluster({ dataDir }, async (cluster) => {
     await cluster.replaceNode('n1');
@@ -212,17 +221,20 @@ soak('a recovery uses the newest log, even from a copy next to the node director
   t.is(await contentsOf({ dataDir }), 'n1: new');
 });
 
-soak('the path of any node leads a command to the store, also after the first disk', async (t) => {
-  const { on, options } = spread(directoryOf(t));
-  await writeAll(options, 1);
-  lose(on(1));
-  mkdirSync(on(1));
-  const run = (disk: number, ...words: string[]) => balsaHere([...words, '--data-dir', on(disk)]);
-  t.like(await run(3, 'get', 'k', '--timeout-ms', '60000'), { stdout: '1\n' });
+soak(
+  "the CLI finds the store through any node's path, even after the first node's disk is lost",
+  async (t) => {
+    const { on, options } = spread(directoryOf(t));
+    await writeAll(options, 1);
+    lose(on(1));
+    mkdirSync(on(1));
+    const run = (disk: number, ...words: string[]) => balsaHere([...words, '--data-dir', on(disk)]);
+    t.like(await run(3, 'get', 'k', '--timeout-ms', '60000'), { stdout: '1\n' });
 
-  await using store = await openStore({ ...patient, ...options, shared: true });
+    await using store = await openStore({ ...patient, ...options, shared: true });
 
-  t.like(await run(1, 'member', 'replace', 'a', '--node-dir', on(4)), { exitCode: 0 });
-  t.like(await run(2, 'status', '--timeout-ms', '60000'), { exitCode: 0 });
-  t.is(await store.get('k'), 1);
-});
+    t.like(await run(1, 'member', 'replace', 'a', '--node-dir', on(4)), { exitCode: 0 });
+    t.like(await run(2, 'status', '--timeout-ms', '60000'), { exitCode: 0 });
+    t.is(await store.get('k'), 1);
+  },
+);

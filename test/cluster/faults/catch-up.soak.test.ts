@@ -1,4 +1,6 @@
-/** A member that was away longer than the logs of the others reach back (§7). */
+/**
+ * Tests that a node which is behind the start of the leader's log catches up from a snapshot (§7).
+ */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -9,7 +11,7 @@ const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes:
 
 for (const kind of ['memory', 'disk'] as const) {
   test.serial(
-    `in ${kind}, a member that was away for many logs catches up while others serve`,
+    `a node that was down while the log was compacted catches up while the others serve (${kind})`,
     async (t) => {
       const durability = kind === 'disk' ? { dataDir: directoryOf(t) } : {};
       await using cluster = await createCluster({ ...small, ...durability });
@@ -18,7 +20,7 @@ for (const kind of ['memory', 'disk'] as const) {
       await cluster.set('before', 1);
       await cluster.crash(away, { restart: false });
 
-      // Eight MiB through logs of two.
+      // Write 8 MiB through logs that hold at most 2 MiB.
       const value = new Uint8Array(8000);
       for (let at = 0; at < 1_000; at += 10) {
         const keys = Array.from({ length: 10 }, (_, next) => `k${(at + next) % 40}`);
@@ -38,26 +40,30 @@ for (const kind of ['memory', 'disk'] as const) {
   );
 }
 
-// A member that has keys reads the snapshot from its disk, which has a queue on a shared thread.
+// A node that already has keys reads the snapshot back from disk, through an I/O queue if it shares
+// its thread.
 for (const threads of [0, 1, 3]) {
-  test.serial(`a member that was cut off replaces its keys (threads: ${threads})`, async (t) => {
-    await using cluster = await createCluster({ ...small, dataDir: directoryOf(t), threads });
-    await cluster.set('before', 1);
-    await cluster.waitForConverged();
-    cluster.isolate(cluster.nodes.find((id) => id !== cluster.leaderId));
-    const value = new Uint8Array(30_000);
-    for (let at = 0; at < 150; at += 1) await cluster.set(`k${at % 5}`, value);
-    await cluster.delete('before');
+  test.serial(
+    `an isolated node replaces its old keys with the leader's snapshot (threads: ${threads})`,
+    async (t) => {
+      await using cluster = await createCluster({ ...small, dataDir: directoryOf(t), threads });
+      await cluster.set('before', 1);
+      await cluster.waitForConverged();
+      cluster.isolate(cluster.nodes.find((id) => id !== cluster.leaderId));
+      const value = new Uint8Array(30_000);
+      for (let at = 0; at < 150; at += 1) await cluster.set(`k${at % 5}`, value);
+      await cluster.delete('before');
 
-    cluster.heal();
+      cluster.heal();
 
-    t.like(await cluster.waitForConverged(), { keys: 5 });
-    t.is((await cluster.metrics()).restarts, 0);
-  });
+      t.like(await cluster.waitForConverged(), { keys: 5 });
+      t.is((await cluster.metrics()).restarts, 0);
+    },
+  );
 }
 
 test.serial(
-  'sessions are part of a snapshot: a repeated write is applied once (pitfall 25)',
+  'after a restart from snapshots, which include the sessions, a repeated cas is not applied again (pitfall 25)',
   async (t) => {
     const dataDir = directoryOf(t);
     const options = { ...small, dataDir };

@@ -1,3 +1,4 @@
+/** Tests `cluster.disk()`, which injects I/O errors, a full disk or stalls into a node's disk. */
 import { ManagedChild } from '../../../src/actor/supervisor/child.js';
 import { connect, createCluster, type RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
@@ -8,7 +9,7 @@ for (const [name, faults, code] of [
   ['a full disk', { fullChance: 1 }, 'ENOSPC'],
 ] as const) {
   soak(
-    `a leader whose disk says ${name} stops, and nothing acknowledged is lost (pitfall 39)`,
+    `a leader whose disk fails with ${name} stops, and no acknowledged write is lost (pitfall 39)`,
     async (t) => {
       await using cluster = await createCluster({ dataDir: directoryOf(t) });
       const leader = await cluster.waitForLeader();
@@ -16,7 +17,7 @@ for (const [name, faults, code] of [
       const failed = cluster.once('storage-failed');
 
       await cluster.disk(leader, faults);
-      // The outcome of what was under way is open; the client asks the next leader.
+      // The old leader leaves this write's outcome unknown, so the client retries on the next one.
       await cluster.set('after', 2);
 
       const { nodeId, message } = await failed;
@@ -34,14 +35,14 @@ for (const [name, faults, code] of [
 }
 
 test.serial(
-  'a disk fault may crash its node before the call that injects it returns @slow',
+  'disk() resolves even if the injected fault crashes the node before the call returns @slow',
   async (t) => {
     await using cluster = await createCluster({ dataDir: directoryOf(t), size: 1 });
     await cluster.set('before', 1);
     const { prototype } = ManagedChild;
     const { call } = prototype;
     const down = cluster.once('node-down');
-    // The answer comes later than the news of what the disk said.
+    // Delay the call's response until after the node has gone down.
     prototype.call = async function (...request) {
       prototype.call = call;
       await call.apply(this, request);
@@ -58,11 +59,12 @@ test.serial(
 );
 
 soak(
-  'a disk that stalls for ever is not hidden by heartbeats: another node leads (pitfall 39)',
+  'a leader whose disk stalls is replaced, even though it can still send heartbeats (pitfall 39)',
   async (t) => {
     await using cluster = await createCluster({ dataDir: directoryOf(t) });
     const stalled = await cluster.waitForLeader();
-    // Its own term: the winner of a second election of the start may be in the next one already.
+    // Use this node's own term, because a second election at startup may already have raised the
+    // cluster's.
     const { currentTerm } = cluster.status().nodes.find(({ id }) => id === stalled) ?? {};
 
     await cluster.disk(stalled, { stallChance: 1, stallMs: 60_000 });
@@ -85,11 +87,11 @@ soak(
     cluster.on('storage-failed', ({ message }) => failed.push(message));
 
     await cluster.disk(cluster.nodes, { fullChance: 1 });
-    // Nobody has to wait for what cannot come.
+    // The calls must fail early, long before this timeout.
     const day = { timeoutMs: 86_400_000 };
     const write = await t.throwsAsync(() => cluster.set('during', 2, day));
 
-    // The last one may have nothing to write: alone it is asked for no vote, and asks for none.
+    // The last node may never write, because alone it neither casts nor requests a vote.
     t.true(failed.length >= 2);
     for (const message of failed) t.regex(message, /ENOSPC: no space left on device/);
     // The disks may have failed before, when the nodes prepared their logs.
@@ -112,7 +114,7 @@ soak(
   },
 );
 
-test.serial('a cluster without disks has none that could fail', async (t) => {
+test.serial('disk() fails with RAFT_INVALID_OPTION on an in-memory cluster', async (t) => {
   await using cluster = await createCluster({ threads: 0 });
 
   const attempt = (): Promise<unknown> => cluster.disk('n1', { errorChance: 1 });

@@ -1,9 +1,11 @@
-/** `transferLeadership` to a node that is down, unreachable or behind (dissertation §3.10). */
+/**
+ * Tests `transferLeadership()` to a node that is down, unreachable or behind (dissertation §3.10).
+ */
 import test from 'ava';
 import { type Cluster, createCluster } from '../../../src/index.js';
 import { hangMs } from '../../support/hang.js';
 
-/** No election timeout ends while a test runs, so a transfer that has begun blocks all writes. */
+/** No election timeout expires during a test, so a transfer in progress would block all writes. */
 const patient = { threads: 0, electionTimeout: { minMs: 3_600_000, maxMs: 7_200_000 } };
 const limit = { timeoutMs: hangMs };
 
@@ -12,7 +14,7 @@ async function followerOf(cluster: Cluster): Promise<string> {
   return cluster.nodes.find((id) => id !== cluster.leaderId) as string;
 }
 
-test('a transfer to a node that is down is refused, and holds up no write', async (t) => {
+test('a transfer to a node that is down fails with RAFT_NODE_DOWN, and does not block writes', async (t) => {
   await using cluster = await createCluster(patient);
   const nodeId = await followerOf(cluster);
   await cluster.crash(nodeId, { restart: false });
@@ -23,7 +25,7 @@ test('a transfer to a node that is down is refused, and holds up no write', asyn
   await t.notThrowsAsync(cluster.set('k', 2, limit));
 });
 
-test('a transfer ends when its target goes down', async (t) => {
+test('a transfer fails with RAFT_NODE_DOWN if its target crashes', async (t) => {
   await using cluster = await createCluster(patient);
   const to = await followerOf(cluster);
   await cluster.pause(to);
@@ -35,7 +37,7 @@ test('a transfer ends when its target goes down', async (t) => {
 });
 
 for (const fault of ['pause', 'isolate']) {
-  test(`after ${fault}(), a transfer is abandoned instead of repeated`, async (t) => {
+  test(`after ${fault}() of the target, a transfer is abandoned after one election timeout and writes resume`, async (t) => {
     const electionTimeout = { minMs: 60, maxMs: 120 };
     await using cluster = await createCluster({ threads: 0, electionTimeout, heartbeatMs: 15 });
     const nodeId = await followerOf(cluster);
@@ -51,7 +53,7 @@ for (const fault of ['pause', 'isolate']) {
   });
 }
 
-test('a transfer that reaches its timeoutMs reports that time', async (t) => {
+test('a transfer that exceeds timeoutMs fails with RAFT_TIMEOUT, and the message gives the timeout', async (t) => {
   await using cluster = await createCluster(patient);
   const to = await followerOf(cluster);
   await cluster.pause('leader');
@@ -77,7 +79,7 @@ test('writes continue while the target of a transfer is catching up', async (t) 
   t.is(cluster.leaderId, to);
 });
 
-test('writes continue while a target that is behind does not hear from the leader', async (t) => {
+test('writes continue while the target of a transfer is behind and paused', async (t) => {
   await using cluster = await createCluster(patient);
   const to = await followerOf(cluster);
   await cluster.pause(to);

@@ -1,4 +1,7 @@
-/** A fault hits what it names, or it is refused. Only a live cluster knows its clients. */
+/**
+ * Tests that an injected fault affects exactly the nodes, clients and messages that it names, and
+ * is rejected otherwise.
+ */
 import test from 'ava';
 import { type Cluster, connect, createCluster } from '../../../src/index.js';
 
@@ -61,7 +64,7 @@ test('a fault that would affect nothing, or more than it names, is rejected', as
   t.deepEqual(cluster.faults, []);
 });
 
-test('an empty list may be repaired, and a cluster may be too small for a fault', async (t) => {
+test('restart([]) and resume([]) are allowed, as are faults that match nothing in a single-node cluster', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   await cluster.waitForLeader();
 
@@ -75,7 +78,7 @@ test('an empty list may be repaired, and a cluster may be too small for a fault'
   t.is(cluster.faults.length, 4);
 });
 
-test('a client is cut off by its id, and the others go on', async (t) => {
+test('isolating a client by its id blocks its calls, while other clients keep working', async (t) => {
   await using cluster = await createCluster({ threads: 0 });
   await using client = await connect(await cluster.port());
   await client.set('a', 1);

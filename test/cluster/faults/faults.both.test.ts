@@ -1,3 +1,7 @@
+/**
+ * Tests that a real cluster stays safe under crashes, partitions and lossy links. Names in
+ * parentheses refer to similar tests in the MIT Raft labs and in openraft.
+ */
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
 import { hangMs } from '../../support/hang.js';
@@ -6,7 +10,7 @@ import { sized, soak } from '../../support/soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
-/** Counts up under one key by cas: each success is exactly one step, or the sum shows it. */
+/** Increments one key with cas, so that a lost or duplicated step shows in the final count. */
 class Counter {
   acknowledged = 0;
   unknown = 0;
@@ -37,7 +41,7 @@ class Counter {
   }
 }
 
-/** Writes serial numbers to keys of its own, and knows which were acknowledged. */
+/** Writes increasing numbers to its own keys, and records which were acknowledged. */
 class Writer {
   readonly acknowledged = new Map<string, number>();
   readonly #cluster: Cluster;
@@ -88,7 +92,7 @@ sized(
     const running = [...writers.map((writer) => writer.run()), counter.run()];
 
     for (let kill = 0; kill < kills; kill += 1) {
-      // A limit for each kill: a busy machine is slow, and only what does not go on at all fails.
+      // Reset the timeout for each kill, so that only a hang fails, not a slow machine.
       t.timeout(hangMs);
       const node = cluster.nodes[kill % cluster.nodes.length] as string;
       const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === node });
@@ -112,7 +116,7 @@ sized(
 );
 
 test.serial(
-  'a deposed leader rejoins, and what it took alone never shows (MIT TestRejoin3B)',
+  'a deposed leader rejoins, and the writes that it accepted while isolated are discarded (MIT TestRejoin3B)',
   async (t) => {
     await using cluster = await createCluster(quick);
     const old = await cluster.waitForLeader();
@@ -153,31 +157,34 @@ soak(
   },
 );
 
-soak('restarting a follower disturbs nobody (openraft t50)', async (t) => {
-  // Long enough that no busy machine makes the others miss their leader by itself.
-  const electionTimeout = { minMs: 1000, maxMs: 2000 };
-  await using cluster = await createCluster({ ...quick, electionTimeout });
-  const leader = await cluster.waitForLeader();
-  const { currentTerm } = cluster.status();
-  const follower = cluster.nodes.find((id) => id !== leader) as string;
-  const writer = new Writer(cluster, 'w');
-  const running = writer.run();
+soak(
+  'restarting a follower changes neither the leader nor the term, and loses no write (openraft t50)',
+  async (t) => {
+    // Long enough that no busy machine makes the others miss their leader by itself.
+    const electionTimeout = { minMs: 1000, maxMs: 2000 };
+    await using cluster = await createCluster({ ...quick, electionTimeout });
+    const leader = await cluster.waitForLeader();
+    const { currentTerm } = cluster.status();
+    const follower = cluster.nodes.find((id) => id !== leader) as string;
+    const writer = new Writer(cluster, 'w');
+    const running = writer.run();
 
-  for (let round = 0; round < 3; round += 1) {
-    const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === follower });
-    await cluster.crash(follower);
-    await back;
-  }
-  writer.stop();
-  await running;
-  await cluster.waitForConverged();
+    for (let round = 0; round < 3; round += 1) {
+      const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === follower });
+      await cluster.crash(follower);
+      await back;
+    }
+    writer.stop();
+    await running;
+    await cluster.waitForConverged();
 
-  t.is(cluster.leaderId, leader);
-  t.is(cluster.status().currentTerm, currentTerm);
-  t.deepEqual(await writer.lost(), []);
-});
+    t.is(cluster.leaderId, leader);
+    t.is(cluster.status().currentTerm, currentTerm);
+    t.deepEqual(await writer.lost(), []);
+  },
+);
 
-soak('agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) => {
+soak('all writes commit on lossy, delayed links (MIT TestUnreliableAgree3C)', async (t) => {
   await using cluster = await createCluster({ ...quick, size: 5 });
   await cluster.waitForLeader();
   using storm = cluster.link({ lossRate: 0.1, delayMs: { kind: 'uniform', minMs: 0, maxMs: 26 } });
@@ -197,7 +204,7 @@ soak('agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) => {
   t.is(seen.keys, 50);
 });
 
-soak('corrupt, duplicated and reordered frames change nothing but the pace', async (t) => {
+soak('corrupted, duplicated and reordered messages lose no acknowledged write', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.waitForLeader();
   using storm = cluster.link({
@@ -219,86 +226,98 @@ soak('corrupt, duplicated and reordered frames change nothing but the pace', asy
   t.true((network['corrupted'] ?? 0) > 0 && (network['duplicated'] ?? 0) > 0);
 });
 
-soak('links go back to express once all faults are healed', async (t) => {
-  await using cluster = await createCluster(quick);
-  await cluster.waitForLeader();
-  const slow = cluster.link({ delayMs: 5 });
-  await cluster.set('k', 1);
-  slow[Symbol.dispose]();
-  await cluster.set('k', 2);
-  await cluster.waitForConverged();
-
-  const submitted = async (): Promise<number> => {
-    return (await cluster.metrics()).network['submitted'] ?? Number.NaN;
-  };
-  t.true((await submitted()) > 0, 'frames have taken the detour');
-
-  // What is on its detour has to settle first: a round of writes comes that has none.
-  let detours = Number.NaN;
-  for (let round = 0; round < 200 && detours !== 0; round += 1) {
-    const before = await submitted();
-    for (let at = 0; at < 50; at += 1) await cluster.set('k', at);
-    detours = (await submitted()) - before;
-  }
-
-  t.is(detours, 0);
-});
-
-test.serial('every shape of partition heals into one digest @slow', async (t) => {
-  await using cluster = await createCluster({ ...quick, size: 5 });
-  await cluster.waitForLeader();
-  const shapes = [
-    { kind: 'halves' },
-    { kind: 'majority-minority', minority: 'minority with the leader' },
-    { kind: 'bridge' },
-    { kind: 'majorities-ring' },
-    { kind: 'one-way', from: 'leader' },
-    { kind: 'isolate', nodes: 'random' },
-  ] as const;
-
-  for (const [at, shape] of shapes.entries()) {
+soak(
+  'messages stop being routed through the fault injector once all faults are healed',
+  async (t) => {
+    await using cluster = await createCluster(quick);
     await cluster.waitForLeader();
-    using _ = cluster.partition(shape);
-    await cluster.set('k', at, { timeoutMs: 10_000 });
-  }
-  await cluster.waitForConverged();
+    const slow = cluster.link({ delayMs: 5 });
+    await cluster.set('k', 1);
+    slow[Symbol.dispose]();
+    await cluster.set('k', 2);
+    await cluster.waitForConverged();
 
-  t.is(await cluster.get('k'), shapes.length - 1);
-});
+    const submitted = async (): Promise<number> => {
+      return (await cluster.metrics()).network['submitted'] ?? Number.NaN;
+    };
+    t.true((await submitted()) > 0, 'frames have taken the detour');
 
-soak('a link fault between roles hits the nodes that have them when it begins', async (t) => {
-  // Two nodes are left, and both are needed. A short stall must not cause an election.
-  const electionTimeout = { minMs: 500, maxMs: 1000 };
-  await using cluster = await createCluster({ ...quick, electionTimeout });
-  const leader = await cluster.waitForLeader();
-  await cluster.set('k', 1);
+    // Routed frames must drain first, so repeat until a round of writes routes none.
+    let detours = Number.NaN;
+    for (let round = 0; round < 200 && detours !== 0; round += 1) {
+      const before = await submitted();
+      for (let at = 0; at < 50; at += 1) await cluster.set('k', at);
+      detours = (await submitted()) - before;
+    }
 
-  using _ = cluster.link({ between: { from: 'leader', to: 'followers' }, lossRate: 1 });
-  const next = await cluster.waitForLeader({
-    among: cluster.nodes.filter((id) => id !== leader),
-  });
-  for (let at = 0; at < 50; at += 1) await cluster.set('k', at, { node: next });
+    t.is(detours, 0);
+  },
+);
 
-  // Lost is what the node says that led then, not what the leader of now says.
-  t.not(cluster.leaderId, leader);
-  t.is(await cluster.get('k', { node: next }), 49);
-});
+test.serial(
+  'the cluster accepts writes under each shape of partition, and converges afterwards @slow',
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, size: 5 });
+    await cluster.waitForLeader();
+    const shapes = [
+      { kind: 'halves' },
+      { kind: 'majority-minority', minority: 'minority with the leader' },
+      { kind: 'bridge' },
+      { kind: 'majorities-ring' },
+      { kind: 'one-way', from: 'leader' },
+      { kind: 'isolate', nodes: 'random' },
+    ] as const;
 
-soak('what a node forwards counts after a redirectSet by hand in its name', async (t) => {
-  await using cluster = await createCluster(quick);
-  const leader = await cluster.waitForLeader();
-  const follower = cluster.nodes.find((id) => id !== leader) as string;
-  const byHand = {
-    type: 'redirectSet',
-    source: follower,
-    destination: leader,
-    fields: { id: 2 ** 30, key: 'by hand', value: 1 },
-  };
+    for (const [at, shape] of shapes.entries()) {
+      await cluster.waitForLeader();
+      using _ = cluster.partition(shape);
+      await cluster.set('k', at, { timeoutMs: 10_000 });
+    }
+    await cluster.waitForConverged();
 
-  t.true(cluster.inject(byHand));
-  await cluster.set('forwarded', 2, { node: follower });
+    t.is(await cluster.get('k'), shapes.length - 1);
+  },
+);
 
-  t.is(await cluster.get('by hand'), 1);
-  t.is(await cluster.get('forwarded'), 2);
-  t.is(cluster.leaderId, leader);
-});
+soak(
+  'a link fault between roles applies to the nodes that had those roles when it was injected',
+  async (t) => {
+    // Two nodes are left, and both are needed. A short stall must not cause an election.
+    const electionTimeout = { minMs: 500, maxMs: 1000 };
+    await using cluster = await createCluster({ ...quick, electionTimeout });
+    const leader = await cluster.waitForLeader();
+    await cluster.set('k', 1);
+
+    using _ = cluster.link({ between: { from: 'leader', to: 'followers' }, lossRate: 1 });
+    const next = await cluster.waitForLeader({
+      among: cluster.nodes.filter((id) => id !== leader),
+    });
+    for (let at = 0; at < 50; at += 1) await cluster.set('k', at, { node: next });
+
+    // The fault drops messages from the old leader, not from the current one.
+    t.not(cluster.leaderId, leader);
+    t.is(await cluster.get('k', { node: next }), 49);
+  },
+);
+
+soak(
+  "a manually injected redirectSet in a follower's name does not block that follower's own forwarded writes",
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    const leader = await cluster.waitForLeader();
+    const follower = cluster.nodes.find((id) => id !== leader) as string;
+    const byHand = {
+      type: 'redirectSet',
+      source: follower,
+      destination: leader,
+      fields: { id: 2 ** 30, key: 'by hand', value: 1 },
+    };
+
+    t.true(cluster.inject(byHand));
+    await cluster.set('forwarded', 2, { node: follower });
+
+    t.is(await cluster.get('by hand'), 1);
+    t.is(await cluster.get('forwarded'), 2);
+    t.is(cluster.leaderId, leader);
+  },
+);

@@ -1,4 +1,7 @@
-/** A fault of nodes that names the leader waits for one, but only if one can come. */
+/**
+ * Tests node faults that select the leader, such as `crash('leader')`. They wait for an election,
+ * but only if one can succeed.
+ */
 import test from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
 import { until } from '../../support/until.js';
@@ -16,7 +19,7 @@ async function leaderless(options: ClusterOptions = {}): Promise<Cluster> {
   return cluster;
 }
 
-test('crash, pause, restart and disk wait for the end of an election', async (t) => {
+test('during an election, crash, pause, restart and disk wait for the new leader and then apply to it', async (t) => {
   await using cluster = await leaderless();
   const elected: string[] = [];
   cluster.on('leader-elected', ({ nodeId }) => elected.push(nodeId));
@@ -24,7 +27,7 @@ test('crash, pause, restart and disk wait for the end of an election', async (t)
     () => cluster.crash('leader'),
     () => cluster.pause(['minority with the leader']),
     () => cluster.restart('leader'),
-    // Without a `dataDir` it is refused, and names the node that it was meant for.
+    // Without a `dataDir`, this is rejected with an error that names the selected node.
     () => cluster.disk('leader', {}).catch(({ details }) => [details.nodeId]),
   ];
 
@@ -42,7 +45,7 @@ test('crash, pause, restart and disk wait for the end of an election', async (t)
   }
 });
 
-test('a leader that is known is hit before the call returns', async (t) => {
+test('if the leader is known, pause() takes effect synchronously', async (t) => {
   await using cluster = await createCluster({ size: 1 });
   await cluster.waitForLeader();
 
@@ -52,7 +55,7 @@ test('a leader that is known is hit before the call returns', async (t) => {
   t.deepEqual(await pausing, ['n1']);
 });
 
-test('without a majority that runs and is connected, nobody waits for a leader', async (t) => {
+test('without a running, connected majority, a fault on the leader fails with RAFT_NO_LEADER instead of waiting', async (t) => {
   await using cluster = await leaderless();
 
   const waiting = t.throwsAsync(cluster.crash('leader'), noLeader);
@@ -82,7 +85,7 @@ test('waiting for a leader is cancelled when the cluster closes', async (t) => {
   await waiting;
 });
 
-test('a mistake, and a role that needs no leader, do not wait for one', async (t) => {
+test("an unknown node, a node named 'leader' and the role 'followers' do not wait for an election", async (t) => {
   await using cluster = await leaderless({ nodes: ['a', 'b', 'leader'] });
 
   await t.throwsAsync(cluster.crash(['minority with the leader', 'n9']), {

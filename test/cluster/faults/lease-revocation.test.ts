@@ -1,8 +1,12 @@
+/**
+ * Tests `endLeases()`, which revokes a client's leases, against a fake cluster whose leader
+ * changes.
+ */
 import test from 'ava';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { endLeases } from '../../../src/cluster/faults/lease-revocation.js';
 
-/** The parts of a cluster with the client `a`. Each look at the status shows the next leader. */
+/** Fakes a cluster with the client `a`. Each call of `status()` reports the next leader state. */
 function clusterOf(leaders) {
   const asked = [];
   let leader = leaders[0];
@@ -27,7 +31,7 @@ function clusterOf(leaders) {
   return { parts: { assembly, observer: { status } }, asked };
 }
 
-test('endLeases asks a new leader only when it has applied the log that it came with', async (t) => {
+test('endLeases() asks a new leader only after it has applied the entries that it had when elected', async (t) => {
   const elected = { currentTerm: 2, lastApplied: 5, lastLogIndex: 7 };
   const successor = { currentTerm: 3, lastApplied: 7, lastLogIndex: 9 };
   // Under load, its log is always ahead.

@@ -20,36 +20,42 @@ test.serial('every distribution delays a write by at least its minMs', async (t)
   }
 });
 
-test.serial('content picks messages by their fields, or by a function @slow', async (t) => {
-  await using cluster = await createCluster();
-  const leader = await cluster.waitForLeader();
-  const [one, other] = cluster.nodes.filter((id) => id !== leader) as [string, string];
-  const kinds = new Set<string>();
-  const look = (message: unknown): boolean => !kinds.add((message as Message).kind);
-  using _held = cluster.rule({ effect: { kind: 'hold' }, content: { to: one }, seed: 'any' });
-  using _none = cluster.link({ lossRate: 1, content: look });
+test.serial(
+  'the content filter selects messages by their fields, or with a function @slow',
+  async (t) => {
+    await using cluster = await createCluster();
+    const leader = await cluster.waitForLeader();
+    const [one, other] = cluster.nodes.filter((id) => id !== leader) as [string, string];
+    const kinds = new Set<string>();
+    const look = (message: unknown): boolean => !kinds.add((message as Message).kind);
+    using _held = cluster.rule({ effect: { kind: 'hold' }, content: { to: one }, seed: 'any' });
+    using _none = cluster.link({ lossRate: 1, content: look });
 
-  const { index } = await cluster.set('a', 1);
-  await cluster.waitForApplied(index, { nodes: [other] });
+    const { index } = await cluster.set('a', 1);
+    await cluster.waitForApplied(index, { nodes: [other] });
 
-  t.deepEqual([...new Set(cluster.held().map(({ destination }) => destination))], [one]);
-  t.true(kinds.has('append-entries') && kinds.has('append-entries-response'));
-});
+    t.deepEqual([...new Set(cluster.held().map(({ destination }) => destination))], [one]);
+    t.true(kinds.has('append-entries') && kinds.has('append-entries-response'));
+  },
+);
 
-test.serial('a content function that throws is reported, and the cluster goes on', async (t) => {
-  await using cluster = await createCluster({ threads: 0 });
-  const errors: unknown[] = [];
-  process.setUncaughtExceptionCaptureCallback((error) => errors.push(error));
-  t.teardown(() => process.setUncaughtExceptionCaptureCallback(null));
-  const failures = [new Error('mine')];
-  const content = (): boolean => {
-    for (const failure of failures.splice(0)) throw failure;
-    return false;
-  };
-  cluster.rule({ effect: { kind: 'drop' }, content });
+test.serial(
+  'an error in a content function surfaces as an uncaught exception, and the cluster keeps working',
+  async (t) => {
+    await using cluster = await createCluster({ threads: 0 });
+    const errors: unknown[] = [];
+    process.setUncaughtExceptionCaptureCallback((error) => errors.push(error));
+    t.teardown(() => process.setUncaughtExceptionCaptureCallback(null));
+    const failures = [new Error('mine')];
+    const content = (): boolean => {
+      for (const failure of failures.splice(0)) throw failure;
+      return false;
+    };
+    cluster.rule({ effect: { kind: 'drop' }, content });
 
-  await cluster.set('a', 1);
+    await cluster.set('a', 1);
 
-  await setImmediate();
-  t.like(errors, [{ message: 'mine' }]);
-});
+    await setImmediate();
+    t.like(errors, [{ message: 'mine' }]);
+  },
+);

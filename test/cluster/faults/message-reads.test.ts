@@ -1,7 +1,11 @@
+/**
+ * Tests `port({ memoryReads: false })`, which makes a client read by message, not from shared
+ * memory.
+ */
 import test from 'ava';
 import { connect, createCluster } from '../../../src/index.js';
 
-test('without memoryReads a get needs the network, whose bytes traffic() counts', async (t) => {
+test('with memoryReads: false, get() is subject to network delay, peek() throws, and traffic() counts the bytes', async (t) => {
   await using cluster = await createCluster({ threads: 0, retry: true });
   await using client = await connect(await cluster.port({ memoryReads: false }));
   await client.set('a', 'x'.repeat(10_000));

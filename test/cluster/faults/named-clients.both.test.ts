@@ -1,4 +1,6 @@
-/** Clients with names on a live cluster, and what faults do to them. */
+/**
+ * Tests clients that have an `id`, and the network faults that cut them off from a real cluster.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { type Client, type Cluster, connect, createCluster } from '../../../src/index.js';
@@ -27,7 +29,7 @@ function isCutOff(client: Client): boolean {
   }
 }
 
-test('an id opens a separate client, and is free again when that is closed', async (t) => {
+test('connect() with an id opens a separate client, and the id is free after close()', async (t) => {
   await using cluster = await createCluster({ name: t.title, threads: 0 });
   const first = await connect({ name: t.title, id: 'worker' });
 
@@ -56,7 +58,7 @@ test('a client id that is not a valid name, or refers to something else, is reje
   }
 });
 
-test('each of the four faults cuts a client off, by its id or as an object', async (t) => {
+test('isolate, partition, link and rule each cut off a client, given either its id or the object', async (t) => {
   await using live = await open();
   const { cluster, a } = live;
   const faults: ((c: Cluster, who: Client | string) => Disposable)[] = [
@@ -97,7 +99,7 @@ test('a fault rejects a client that is closed or belongs to another cluster', as
   });
 });
 
-test('a holder that is cut off loses its lock and its keys, and can go on later @slow', async (t) => {
+test('an isolated client loses its expired locks and leased keys, and works again after healing @slow', async (t) => {
   await using live = await open(3);
   const { cluster, a } = live;
   const lock = await a.lock('job', { ttlMs: 100 });
@@ -145,7 +147,7 @@ test('endLeases revokes the locks and lock waits of one client, but not later on
   t.true(await cluster.breakLock('job', { token: later.token }));
 });
 
-test('a holder that is cut off closes without waiting for the nodes', async (t) => {
+test('an isolated client that holds a lock closes without waiting for the nodes, and frees the lock', async (t) => {
   // Longer than a test may take.
   const long = 3_600_000;
   await using cluster = await createCluster({ threads: 0, requestTimeoutMs: long });
@@ -160,7 +162,7 @@ test('a holder that is cut off closes without waiting for the nodes', async (t) 
 });
 
 soak(
-  'a busy thread keeps its lock, until it is cut off by the id that it has chosen',
+  'a blocked thread keeps its lock, and loses it when its client is isolated by id',
   async (t) => {
     await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
     const gate = new Int32Array(new SharedArrayBuffer(4));
@@ -188,7 +190,7 @@ soak(
   },
 );
 
-soak('endLeases reaches a client that is cut off, while the leader dies', async (t) => {
+soak("endLeases() revokes an isolated client's lock even while the leader crashes", async (t) => {
   await using live = await open(3);
   const { cluster, a } = live;
   const lock = await a.lock('job', { ttlMs: 3_600_000 });

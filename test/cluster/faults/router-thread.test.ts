@@ -1,11 +1,14 @@
-// Real threads: these tests are about what goes on while the program's thread is blocked.
+/**
+ * Tests the router thread, which applies network delays and rules so that they keep working while
+ * the application's thread is blocked. A viewer is an `onMessage()` listener.
+ */
 import test from 'ava';
 import { connect } from '../../../src/index.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
 
 const steady = (options) => steadyCluster({ threads: 1, heartbeatMs: 10, ...options });
 
-/** Stays away from the event loop until the followers have answered 20 more heartbeats. */
+/** Blocks this thread until the followers have responded to 20 more heartbeats. */
 function talksWhileBlocked(cluster) {
   const { leaderId } = cluster.status();
   const answers = () =>
@@ -26,37 +29,43 @@ function threadsStarted(t) {
   return threads;
 }
 
-test.serial('delayed messages arrive while the program is blocked @slow', async (t) => {
-  await using cluster = await steady();
+test.serial(
+  "delayed messages are delivered while the application's thread is blocked @slow",
+  async (t) => {
+    await using cluster = await steady();
 
-  cluster.link({ delayMs: 0.25 });
+    cluster.link({ delayMs: 0.25 });
 
-  t.true(talksWhileBlocked(cluster));
-});
-
-test.serial('a message waits for its viewer, which can still cut it off @slow', async (t) => {
-  await using cluster = await steady();
-  cluster.link({ delayMs: 0.25 });
-  const seen = new Promise((resolve) => {
-    const viewer = cluster.onMessage(({ kind, source, destination, at, arrivesAt }) => {
-      if (kind !== 'append-entries') return;
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
-      viewer[Symbol.dispose]();
-      const cut = cluster.isolate(source, { mode: 'hold' });
-      const held = cluster.held().filter((one) => one.destination === destination);
-      resolve([(arrivesAt - at).toFixed(3), held.at(-1)?.record.type]);
-      cut.release();
-    });
-  });
-
-  await cluster.set('k', 1);
-
-  t.deepEqual(await seen, ['0.250', 'appendEntries']);
-  t.true(talksWhileBlocked(cluster));
-});
+    t.true(talksWhileBlocked(cluster));
+  },
+);
 
 test.serial(
-  'a message without a delay arrives even if its viewer cuts the link @slow',
+  'a delayed message waits for the onMessage listener, which can still hold it back @slow',
+  async (t) => {
+    await using cluster = await steady();
+    cluster.link({ delayMs: 0.25 });
+    const seen = new Promise((resolve) => {
+      const viewer = cluster.onMessage(({ kind, source, destination, at, arrivesAt }) => {
+        if (kind !== 'append-entries') return;
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+        viewer[Symbol.dispose]();
+        const cut = cluster.isolate(source, { mode: 'hold' });
+        const held = cluster.held().filter((one) => one.destination === destination);
+        resolve([(arrivesAt - at).toFixed(3), held.at(-1)?.record.type]);
+        cut.release();
+      });
+    });
+
+    await cluster.set('k', 1);
+
+    t.deepEqual(await seen, ['0.250', 'appendEntries']);
+    t.true(talksWhileBlocked(cluster));
+  },
+);
+
+test.serial(
+  'a message without a delay is delivered even if the onMessage listener cuts its link @slow',
   async (t) => {
     await using cluster = await steady();
     cluster.link({ delayMs: 0 });
@@ -75,7 +84,7 @@ test.serial(
 );
 
 test.serial(
-  'only a rule starts the router thread, there is only one, and it exits with the cluster @slow',
+  'a link delay starts a single router thread, isolate() starts none, and it exits with the cluster @slow',
   async (t) => {
     await using cluster = await steady();
     const threads = threadsStarted(t);
@@ -101,7 +110,7 @@ test.serial(
 
 for (const threads of [0, 1]) {
   test.serial(
-    `with threads: ${threads}, no write is quicker than a round trip @slow`,
+    `with a link delay, no write completes faster than a round trip (threads: ${threads}) @slow`,
     async (t) => {
       await using cluster = await steady({ threads });
       const started = threadsStarted(t);
@@ -119,7 +128,7 @@ for (const threads of [0, 1]) {
 }
 
 test.serial(
-  'held messages outlast a content function, which may release its own rule @slow',
+  'held messages survive adding a rule with a content function, which may release its own rule @slow',
   async (t) => {
     await using cluster = await steady();
     cluster.link({ delayMs: 1 });
@@ -145,7 +154,7 @@ test.serial(
 );
 
 test.serial(
-  'a client that comes later meets the rules, and is cut off when one has passed its skip @slow',
+  'existing rules apply to a client that connects later, and a drop rule cuts it off after its skip count @slow',
   async (t) => {
     await using cluster = await steady();
     cluster.link({ between: 'everyone', delayMs: 1 });

@@ -1,9 +1,9 @@
-// A link that is only slow must carry each write once, or it would get slower still.
+/** Tests that a slow link carries each write only once, since resending would slow it further. */
 import test from 'ava';
 import { connect } from '../../../src/index.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
 
-test('a probe does not overtake the entries that arrive with it @slow', async (t) => {
+test('an AppendEntries probe does not overtake the entries before it, so the follower rejects nothing @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 2, threads: 0, heartbeatMs: 10 });
   await cluster.set('k', 0);
   cluster.link({ delayMs: 0 });
@@ -19,7 +19,7 @@ test('a probe does not overtake the entries that arrive with it @slow', async (t
   t.deepEqual([...answers], [true]);
 });
 
-test('a client repeats a slow write only after the resendMs of its port @slow', async (t) => {
+test('a client does not resend a slow write before the resendMs of its port @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 2, threads: 0 });
   await using client = await connect(await cluster.port({ resendMs: 60_000 }));
   await client.set('k', 0);

@@ -1,4 +1,7 @@
-// Real threads and real time: slow motion is about the time that messages take.
+/**
+ * Tests `slowMotion()`, which delays every message by `hopMs` and slows the nodes' clocks to match.
+ * The tests run in real time.
+ */
 import test from 'ava';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { createCluster, type SeenMessage } from '../../../src/index.js';
@@ -8,7 +11,7 @@ import { steadyCluster } from '../../lab/live/steady-cluster.js';
 const timing = { electionTimeout: { minMs: 800, maxMs: 1_600 } };
 
 test.serial(
-  'in slow motion the leader stays, and a write takes there and back @slow',
+  'in slow motion, a write takes two hops and the leader does not change @slow',
   async (t) => {
     await using cluster = await createCluster({ size: 3, ...timing, threads: 0 });
     await cluster.set('k', 0);

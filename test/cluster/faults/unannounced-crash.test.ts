@@ -1,13 +1,18 @@
-/** After `crash(who, { announce: false })`, only an election timeout starts a campaign. */
+/**
+ * Tests `crash(who, { announce: false })`, after which the other nodes are not notified, so that
+ * only an election timeout can start an election.
+ */
 import test from 'ava';
 import { type Cluster, createCluster } from '../../../src/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
 import { quiescence } from '../quiescence.js';
 
-/** No election timeout ends while a test runs. */
+/** No election timeout expires during a test. */
 const electionTimeout = { minMs: 3_600_000, maxMs: 7_200_000 };
 
-/** A node answers calls in order, so it has handled an announcement before it answers these. */
+/**
+ * Returns the nodes' terms. A node handles calls in order, so it has seen any crash notification.
+ */
 async function termsOf(cluster: Cluster): Promise<number[]> {
   await cluster.metrics();
   await cluster.set('probe', 1, { timeoutMs: 30 }).catch(() => undefined);
@@ -19,7 +24,7 @@ for (const threads of [0, 1, 3]) {
   for (const restart of [false, true]) {
     const title = `threads: ${threads}, restart: ${restart}`;
 
-    test(`nobody campaigns before a timeout (${title})${threads ? ' @slow' : ''}`, async (t) => {
+    test(`no node starts an election before its timeout (${title})${threads ? ' @slow' : ''}`, async (t) => {
       await using cluster = await createCluster({ size: 3, threads, electionTimeout });
       await cluster.set('k', 1);
       const started = restart && cluster.once('node-started');
@@ -33,7 +38,7 @@ for (const threads of [0, 1, 3]) {
   }
 }
 
-test('an unannounced crash does not hide the next one', async (t) => {
+test('after an unannounced crash and a restart, a normal crash of the same node is still announced', async (t) => {
   await using cluster = await createCluster({ size: 3, threads: 0, electionTimeout });
   await cluster.set('k', 1);
   await cluster.crash('n2', { announce: false, restart: false });
@@ -46,7 +51,7 @@ test('an unannounced crash does not hide the next one', async (t) => {
   t.not(await cluster.waitForLeader({ afterTerm: 2 }), 'n2');
 });
 
-test('a node that dies again while it starts does not give its first death away @slow', async (t) => {
+test('crashing a node again while it restarts does not announce its earlier unannounced crash @slow', async (t) => {
   await using cluster = await createCluster({ size: 3, threads: 3, electionTimeout });
   await cluster.set('k', 1);
   await cluster.crash('n1', { announce: false, restart: false });
@@ -59,7 +64,7 @@ test('a node that dies again while it starts does not give its first death away 
   t.deepEqual(await termsOf(cluster), [1]);
 });
 
-test('a quiescent cluster finds an unannounced crash without a call @slow', async (t) => {
+test('an idle cluster detects an unannounced leader crash without any client call @slow', async (t) => {
   await using cluster = await createCluster({ size: 3, threads: 0 });
   for (const restart of [true, false]) {
     await quiescence(cluster);
@@ -71,7 +76,7 @@ test('a quiescent cluster finds an unannounced crash without a call @slow', asyn
   }
 });
 
-test('calls around an unannounced crash succeed, each once @slow', async (t) => {
+test('increments around an unannounced crash all succeed and are applied exactly once @slow', async (t) => {
   await using cluster = await createCluster({ size: 3, requestTimeoutMs: 60_000 });
   await cluster.set('n', 0);
   const calls = () => Array.from({ length: 50 }, () => cluster.increment('n'));
@@ -85,7 +90,7 @@ test('calls around an unannounced crash succeed, each once @slow', async (t) => 
   t.is(await cluster.get('n'), 200);
 });
 
-test('a read with `node` waits for the links, and a plain one does not', async (t) => {
+test('a link delay slows a read with the node option, but not a plain read from shared memory', async (t) => {
   await using cluster = await createCluster({ size: 3, threads: 0, electionTimeout });
   await cluster.set('k', 1);
   const node = await cluster.waitForLeader();
@@ -96,21 +101,24 @@ test('a read with `node` waits for the links, and a plain one does not', async (
   await t.throwsAsync(cluster.get('k', { node, timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
 });
 
-test.serial('in simulate, an unannounced crash costs an election timeout @slow', async (t) => {
-  const shortestMs = async (announce: boolean): Promise<number> => {
-    const times: number[] = [];
-    await simulate({ seeds: 8, faults: [], checkRepeat: false }, async ({ cluster, seed }) => {
-      await cluster.set('k', 1);
-      if (seed % 4 < 2) await new Promise((resolve) => setTimeout(resolve, 2_000));
-      const beganMs = Date.now();
-      await cluster.crash('leader', { announce, restart: seed % 2 === 0 });
-      await cluster.set('k', 2);
-      times.push(Date.now() - beganMs);
-    });
-    return Math.min(...times);
-  };
+test.serial(
+  'in simulate(), failover after an unannounced crash takes an election timeout @slow',
+  async (t) => {
+    const shortestMs = async (announce: boolean): Promise<number> => {
+      const times: number[] = [];
+      await simulate({ seeds: 8, faults: [], checkRepeat: false }, async ({ cluster, seed }) => {
+        await cluster.set('k', 1);
+        if (seed % 4 < 2) await new Promise((resolve) => setTimeout(resolve, 2_000));
+        const beganMs = Date.now();
+        await cluster.crash('leader', { announce, restart: seed % 2 === 0 });
+        await cluster.set('k', 2);
+        times.push(Date.now() - beganMs);
+      });
+      return Math.min(...times);
+    };
 
-  // The shortest timeout is 150 ms, and the last heartbeat is at most 50 ms old.
-  t.true((await shortestMs(false)) >= 100);
-  t.true((await shortestMs(true)) < 100);
-});
+    // The shortest timeout is 150 ms, and the last heartbeat is at most 50 ms old.
+    t.true((await shortestMs(false)) >= 100);
+    t.true((await shortestMs(true)) < 100);
+  },
+);

@@ -1,4 +1,6 @@
-/** A run without end: logs, files and sessions keep within bounds while clients come and go. */
+/**
+ * Tests that logs, snapshots and sessions stay bounded in a long run with many short-lived clients.
+ */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -8,10 +10,10 @@ import { directoryOf } from '../../support/directory.js';
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 const keys = 20;
 const value = new Uint8Array(8000);
-/** The keys, the last MiB of their changes, and as much as the keys again for all the rest. */
+/** Allows for the keys, 1 MiB of history, and the size of the keys again for overhead. */
 const stateBytesMax = 2 * keys * value.length + 2 ** 20;
 
-/** A client that comes, writes four times the keys, and goes. */
+/** Connects a client, writes every key four times, and closes the client. */
 async function visit(cluster: Cluster): Promise<void> {
   await using client = await connect(await cluster.port());
   for (let round = 0; round < 4; round += 1) {
@@ -21,41 +23,44 @@ async function visit(cluster: Cluster): Promise<void> {
 }
 
 for (const kind of ['memory', 'disk'] as const) {
-  test.serial(`in ${kind}, many logs of writes by many clients fit into one`, async (t) => {
-    const dataDir = directoryOf(t);
-    const durability = kind === 'disk' ? { dataDir } : {};
-    await using cluster = await createCluster({
-      ...small,
-      ...durability,
-      sessionsMax: 4,
-      historyBytes: 2 ** 20,
-    });
-    await cluster.waitForLeader();
+  test.serial(
+    `the log and snapshots stay within their limits while 16 clients write five times logBytesMax (${kind})`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      const durability = kind === 'disk' ? { dataDir } : {};
+      await using cluster = await createCluster({
+        ...small,
+        ...durability,
+        sessionsMax: 4,
+        historyBytes: 2 ** 20,
+      });
+      await cluster.waitForLeader();
 
-    // 16 visits are 10 MiB.
-    for (let at = 0; at < 16; at += 1) {
-      await visit(cluster);
-      for (const { id, logBytes } of cluster.status().nodes) {
-        t.true(logBytes <= small.logBytesMax, `${id} has ${logBytes} bytes of log`);
+      // 16 visits are 10 MiB.
+      for (let at = 0; at < 16; at += 1) {
+        await visit(cluster);
+        for (const { id, logBytes } of cluster.status().nodes) {
+          t.true(logBytes <= small.logBytesMax, `${id} has ${logBytes} bytes of log`);
+        }
       }
-    }
 
-    const { index } = await cluster.set('last', 1);
-    await cluster.waitForApplied(index, { nodes: cluster.nodes });
-    t.truthy((await cluster.waitForConverged()).digest);
-    const file = join(dataDir, 'backup');
-    const { byteLength } = await cluster.exportSnapshot(file);
-    t.true(byteLength < stateBytesMax, `a state of ${byteLength} bytes`);
-    if (kind === 'memory') return;
-    for (const id of cluster.nodes) {
-      const names = readdirSync(join(dataDir, id));
-      const snapshots = names.filter((name) => name.endsWith('.snapshot'));
-      // Two are kept; a third goes once the record that makes it useless is durable.
-      t.true(snapshots.length <= 3, `${snapshots}`);
-      for (const name of snapshots) {
-        t.true(statSync(join(dataDir, id, name)).size < stateBytesMax, name);
+      const { index } = await cluster.set('last', 1);
+      await cluster.waitForApplied(index, { nodes: cluster.nodes });
+      t.truthy((await cluster.waitForConverged()).digest);
+      const file = join(dataDir, 'backup');
+      const { byteLength } = await cluster.exportSnapshot(file);
+      t.true(byteLength < stateBytesMax, `a state of ${byteLength} bytes`);
+      if (kind === 'memory') return;
+      for (const id of cluster.nodes) {
+        const names = readdirSync(join(dataDir, id));
+        const snapshots = names.filter((name) => name.endsWith('.snapshot'));
+        // Two are kept; a third goes once the record that makes it useless is durable.
+        t.true(snapshots.length <= 3, `${snapshots}`);
+        for (const name of snapshots) {
+          t.true(statSync(join(dataDir, id, name)).size < stateBytesMax, name);
+        }
+        t.true(names.filter((name) => name.endsWith('.wal')).length <= 3, `${names}`);
       }
-      t.true(names.filter((name) => name.endsWith('.wal')).length <= 3, `${names}`);
-    }
-  });
+    },
+  );
 }

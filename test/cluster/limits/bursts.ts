@@ -1,4 +1,6 @@
-/** Bursts of writes of which some are refused. */
+/**
+ * Sends bursts of large writes, of which some are rejected for exceeding the in-flight byte limit.
+ */
 import { setImmediate } from 'node:timers/promises';
 import type { Store } from '../../../src/index.js';
 
@@ -6,12 +8,12 @@ import type { Store } from '../../../src/index.js';
 export const large: Uint8Array = new Uint8Array(131_000);
 
 export interface Burst {
-  /** Those that were accepted. */
+  /** The writes that were accepted. */
   readonly calls: readonly Promise<unknown>[];
   readonly refusal: unknown;
 }
 
-/** Makes `count` writes in one tick. The refused ones have rejected a turn later. */
+/** Makes `count` writes in one tick, and separates the accepted ones from the first rejection. */
 export async function fill(store: Store, count = 100): Promise<Burst> {
   const refused = new Map<Promise<unknown>, unknown>();
   const all = Array.from({ length: count }, () => store.set('k', large));

@@ -1,4 +1,7 @@
-/** A cache under a flood, in a process of its own. The limit of the container is mocked. */
+/**
+ * Tests that a cache flooded with writes stays within its memory and disk limits. Each test runs a
+ * separate process, in which the container's memory limit is mocked.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

@@ -1,4 +1,7 @@
-/** The calls in flight under the memory limit of a container. The limit is mocked. */
+/**
+ * Tests the call budget: the bytes that calls in flight may use in a process, which by default is
+ * an eighth of the container's memory limit. The tests mock that limit.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
@@ -16,7 +19,7 @@ const quick = { ...patient, size: 1, threads: 0, syncPolicy: 'none' } as const;
 const refused = { code: 'RAFT_OVERLOADED', details: { outstandingBytesMax: 4 * mebi } };
 const { constrainedMemory } = process;
 
-/** The budget is an eighth of it. */
+/** Mocks the memory limit. The budget is an eighth of it. */
 function limit(t: ExecutionContext, mebibytes = 32): void {
   process.constrainedMemory = () => mebibytes * mebi;
   t.teardown(() => {
@@ -33,7 +36,7 @@ async function accepted(stores: Store[], count = 100, value: unknown = large): P
   return results.map((calls) => calls.filter(({ status }) => status === 'fulfilled').length);
 }
 
-/** One batch of eight may still be filled when the 32 of the budget are in flight. */
+/** The budget holds 32 large writes, and one more batch of eight may be accepted on top. */
 function isBudget(count = 0): boolean {
   return count >= 30 && count <= 41;
 }
@@ -49,15 +52,18 @@ async function checkSharing(t: ExecutionContext, one: Store, other: Store): Prom
   }
 }
 
-test.serial('the clients of a cluster share one budget, and none starves', async (t) => {
-  limit(t);
-  await using cluster = await createCluster(quick);
-  await using other = await connect(await cluster.port());
+test.serial(
+  'the clients of a cluster share one budget, and each can still send at least one call',
+  async (t) => {
+    limit(t);
+    await using cluster = await createCluster(quick);
+    await using other = await connect(await cluster.port());
 
-  await checkSharing(t, cluster, other);
-});
+    await checkSharing(t, cluster, other);
+  },
+);
 
-soak('with memory to spare, a burst of tiny calls is taken as in 0.3.0', async (t) => {
+soak('with memory to spare, a burst of 150,000 tiny calls is accepted', async (t) => {
   const { rss } = process.memoryUsage;
   t.teardown(() => Object.assign(process.memoryUsage, { rss }));
   process.memoryUsage.rss = () => 100 * mebi;
@@ -67,7 +73,7 @@ soak('with memory to spare, a burst of tiny calls is taken as in 0.3.0', async (
   t.deepEqual(await accepted([cluster], 150_000, 1), [150_000]);
 });
 
-soak('a process that is near its limit has a quarter of the budget', async (t) => {
+soak('a process that is near its memory limit gets only a quarter of the budget', async (t) => {
   const { rss } = process.memoryUsage;
   t.teardown(() => Object.assign(process.memoryUsage, { rss }));
   limit(t, 384);
@@ -81,7 +87,7 @@ soak('a process that is near its limit has a quarter of the budget', async (t) =
   t.deepEqual([await mebibytesAt(340), await mebibytesAt(330)], [12, 48]);
 });
 
-test.serial('a stated outstandingBytesMax is for each client', async (t) => {
+test.serial('an explicit outstandingBytesMax applies to each client separately', async (t) => {
   limit(t);
   await using cluster = await createCluster({ ...quick, outstandingBytesMax: 4 * mebi });
   await using other = await connect(await cluster.port());
@@ -89,7 +95,7 @@ test.serial('a stated outstandingBytesMax is for each client', async (t) => {
   t.deepEqual((await accepted([cluster, other])).map(isBudget), [true, true]);
 });
 
-test.serial('the budget counts what tiny calls take on the heap @slow', async (t) => {
+test.serial('the budget includes the heap overhead of each tiny call @slow', async (t) => {
   limit(t);
   await using cluster = await createCluster({ ...quick, retry: true });
 
@@ -98,24 +104,27 @@ test.serial('the budget counts what tiny calls take on the heap @slow', async (t
   t.true(count > 12_000 && count < 14_000, `${count}`);
 });
 
-test.serial('calls that time out, abort or are closed give their share back', async (t) => {
-  limit(t);
-  await using cluster = await createCluster(quick);
-  await using paused = await createCluster(quick);
-  await paused.pause('n1');
-  const controller = new AbortController();
-  const burst = (options: object): Promise<unknown> =>
-    Promise.allSettled(Array.from({ length: 100 }, () => paused.set('k', large, options)));
+test.serial(
+  'calls that time out, are aborted or are closed release their share of the budget',
+  async (t) => {
+    limit(t);
+    await using cluster = await createCluster(quick);
+    await using paused = await createCluster(quick);
+    await paused.pause('n1');
+    const controller = new AbortController();
+    const burst = (options: object): Promise<unknown> =>
+      Promise.allSettled(Array.from({ length: 100 }, () => paused.set('k', large, options)));
 
-  await burst({ timeoutMs: 1 });
-  const aborted = burst({ signal: controller.signal });
-  controller.abort();
-  await aborted;
-  await Promise.all([burst({}), paused.close()]);
-  await burst({});
+    await burst({ timeoutMs: 1 });
+    const aborted = burst({ signal: controller.signal });
+    controller.abort();
+    await aborted;
+    await Promise.all([burst({}), paused.close()]);
+    await burst({});
 
-  t.true(isBudget((await accepted([cluster]))[0]));
-});
+    t.true(isBudget((await accepted([cluster]))[0]));
+  },
+);
 
 test.serial('a burst of writes does not make reads, deletes or locks fail', async (t) => {
   limit(t);
@@ -137,7 +146,7 @@ async function burstInThread(t: ExecutionContext, cluster: Cluster): Promise<[Wo
   return [worker, count];
 }
 
-soak('threads share the budget, and one that dies gives its share back', async (t) => {
+soak('threads share the budget, and a thread that dies releases its share', async (t) => {
   limit(t);
   await using cluster = await createCluster({ ...quick, threads: 1 });
   await cluster.pause('n1');
@@ -153,7 +162,7 @@ soak('threads share the budget, and one that dies gives its share back', async (
   t.regex((refusal as Error).message, /all clients in this process share/);
 });
 
-soak('stores that join a shared one have the budget of their own process', async (t) => {
+soak("clients of a shared store use the budget of their own process, not the host's", async (t) => {
   const options = { ...quick, dataDir: directoryOf(t), shared: true };
   await using _ = await openStore(options);
   limit(t);
@@ -163,7 +172,7 @@ soak('stores that join a shared one have the budget of their own process', async
   await checkSharing(t, one, other);
 });
 
-soakWithEtcd('stores on etcd share the budget, unless they state a limit', async (t) => {
+soakWithEtcd('stores on etcd share the budget, unless they set outstandingBytesMax', async (t) => {
   limit(t);
   const url = urlOf(await etcd());
   await using one = await openStore(url, patient);

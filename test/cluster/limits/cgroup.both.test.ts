@@ -1,4 +1,6 @@
-/** The memory limit of the process, from folders of cgroup files. */
+/**
+ * Tests how the process's memory limit is read from Linux cgroup files, using fake directory trees.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -40,7 +42,7 @@ const mount1 = (path = '/', folder = top1, controllers = 'memory') =>
 const mount2 = (path = '/', folder = top2) =>
   `46 36 0:42 ${path} ${folder} rw shared:9 - cgroup2 cgroup2 rw,memory_recursiveprot`;
 
-/** `total` is what the kernel makes of the limits of the cgroup and its ancestors. */
+/** Builds a cgroup v1 folder. `total` is the effective limit of the cgroup and its ancestors. */
 function cgroup1(folder: string, { hard = none, soft = none, total = hard }: Files = {}): Files {
   return {
     [`${folder}/memory.limit_in_bytes`]: hard,
@@ -183,13 +185,13 @@ const cases: Record<string, [number, number, ...Files[]]> = {
   'no files': [Infinity, Infinity],
 };
 
-test('the limit is the lowest that the kernel enforces on the cgroup or an ancestor', (t) => {
+test('the limit is the lowest one on the cgroup or any ancestor, for each layout of cgroup v1 and v2', (t) => {
   for (const [name, [bytes, softBytes, ...files]] of Object.entries(cases)) {
     t.deepEqual(cgroupLimits(rootWith(t, Object.assign({}, ...files))), { bytes, softBytes }, name);
   }
 });
 
-test('the figure of libuv counts, unless it is the soft limit', (t) => {
+test('the limit that libuv reports is used if it is lower, unless it is only the soft limit', (t) => {
   t.is(corrected(100, { bytes: 900, softBytes: 100 }), 900);
   t.is(corrected(100, { bytes: Infinity, softBytes: 100 }), Infinity);
   t.is(corrected(100, { bytes: 100, softBytes: 100 }), 100);
@@ -199,20 +201,23 @@ test('the figure of libuv counts, unless it is the soft limit', (t) => {
   t.is(corrected(500, { bytes: Infinity, softBytes: Infinity }), 500, 'unreadable files');
 });
 
-soak('a cluster follows the limit of a parent as it changes, and a mock wins', async (t) => {
-  const root = rootWith(t, {
-    ...member('0::/a/b', mount2()),
-    ...cgroup2(`${top2}/a`, { max: 512 * mebi }),
-    ...cgroup2(`${top2}/a/b`),
-  });
-  const program = fileURLToPath(new URL('fixtures/cgroup-root.js', import.meta.url));
+soak(
+  "the default storeBytesMax follows changes to a parent cgroup's limit, unless constrainedMemory is mocked",
+  async (t) => {
+    const root = rootWith(t, {
+      ...member('0::/a/b', mount2()),
+      ...cgroup2(`${top2}/a`, { max: 512 * mebi }),
+      ...cgroup2(`${top2}/a/b`),
+    });
+    const program = fileURLToPath(new URL('fixtures/cgroup-root.js', import.meta.url));
 
-  const { stdout } = await run(root, process.execPath, program, join(root, top2, 'a/memory.max'));
+    const { stdout } = await run(root, process.execPath, program, join(root, top2, 'a/memory.max'));
 
-  t.deepEqual(JSON.parse(stdout), {
-    first: 26,
-    addNodes: 'RAFT_OVERLOADED',
-    mocks: [1_792, 208],
-    raised: 57,
-  });
-});
+    t.deepEqual(JSON.parse(stdout), {
+      first: 26,
+      addNodes: 'RAFT_OVERLOADED',
+      mocks: [1_792, 208],
+      raised: 57,
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** What one client may hold, on each engine: a write, the bytes in flight, watches, its thread. */
+/**
+ * Tests the per-client limits on an embedded store, a shared store and etcd: the size of a write,
+ * the calls and bytes in flight, the number of watches, and how long reads may occupy the thread.
+ */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,7 +36,7 @@ for (const [engine, open] of Object.entries(engines)) {
   const fact = engine === 'etcd' ? withEtcd : test.serial;
 
   fact(
-    `${engine}: a write of many keys stops at the limit, and writes nothing @slow`,
+    `${engine}: an oversized multi-key write fails early and writes nothing @slow`,
     async (t) => {
       await using store = await open(t);
       let made = 0;
@@ -67,7 +70,7 @@ for (const [engine, open] of Object.entries(engines)) {
   );
 
   fact(
-    `${engine}: writes above outstandingBytesMax are refused until others end @slow`,
+    `${engine}: writes beyond outstandingBytesMax fail with RAFT_OVERLOADED @slow`,
     async (t) => {
       await using store = await open(t);
       const writes: Record<string, (key: string) => Promise<unknown>> = {
@@ -94,7 +97,7 @@ for (const [engine, open] of Object.entries(engines)) {
     },
   );
 
-  fact(`${engine}: a watch above watchesMax is refused until another one ends`, async (t) => {
+  fact(`${engine}: a watch beyond watchesMax fails until another watch is closed`, async (t) => {
     await using store = await open(t);
     const controller = new AbortController();
     const [returned, aborted, refused] = [{}, { signal: controller.signal }, {}].map((options) =>
@@ -124,7 +127,7 @@ soak('huge values and keys are rejected in a process with a small heap', async (
   t.is(stdout, 'all refused\n');
 });
 
-test.serial('loops that read from several stores let the event loop run', async (t) => {
+test.serial('read loops on several stores do not starve the event loop', async (t) => {
   await using one = await createCluster(small);
   await using other = await createCluster(small);
   await Promise.all([one.set('a', 1), other.set('a', 1)]);
@@ -133,7 +136,8 @@ test.serial('loops that read from several stores let the event loop run', async 
   const loop = async (store: Store): Promise<void> => {
     for (; !hasTurned; reads += 1) {
       await store.get('a');
-      // Work of the program takes at least 1 ms, so a slower machine makes fewer reads.
+      // Simulate at least 1 ms of application work, so that a slower machine only makes fewer
+      // reads.
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
     }
   };
@@ -146,7 +150,7 @@ test.serial('loops that read from several stores let the event loop run', async 
   t.true(reads <= 16, `${reads}`);
 });
 
-soak('a burst of gets completes, even above outstandingMax and right before a close', async (t) => {
+soak('a burst of gets completes, even above outstandingMax and right before close()', async (t) => {
   const cluster = await createCluster({ ...small, outstandingMax: 10 });
   await cluster.set('a', 1);
 

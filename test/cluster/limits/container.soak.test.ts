@@ -1,4 +1,7 @@
-/** What a container holds, and the peak of its process. The limit is mocked: nothing enforces it. */
+/**
+ * Tests how much data fits into a 512 MiB container with the default limits, and the process's peak
+ * memory. The limit is mocked, so nothing enforces it.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -21,7 +24,7 @@ const cases = [
 ] as const;
 
 for (const [name, { isOnDisk, ...options }, keysMin] of cases) {
-  test(`a full store leaves an eighth of the limit: ${name}`, async (t) => {
+  test(`a full store holds the expected number of keys and peaks below 7/8 of the memory limit: ${name}`, async (t) => {
     t.timeout(5 * hangMs);
     const all = { limit, ...options, ...(isOnDisk && { dataDir: directoryOf(t) }) };
 

@@ -1,4 +1,4 @@
-// Answers that are longer than a ring of the cluster. Its links are the subject.
+/** Tests responses that are larger than the ring buffers between clients and nodes. */
 
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
@@ -7,7 +7,7 @@ import { elsewhere } from '../../support/elsewhere.js';
 const range = Array.from({ length: 40 }, (_, at) => at);
 const textAt = (at: number): string => `${at}`.padEnd(1_000);
 
-test('every write that fails on its condition gets what is there, by any node', async (t) => {
+test('each of 40 failed conditional writes returns the current value, through any node', async (t) => {
   await using cluster = await createCluster({ entryBytesMax: 4_096 });
   for (const at of range) await cluster.set(`k${at}`, textAt(at));
 
@@ -23,7 +23,7 @@ test('every write that fails on its condition gets what is there, by any node', 
   }
 });
 
-test('a transaction that has read much runs again with what is there now', async (t) => {
+test('a transaction with large reads is retried with the current values after a conflict', async (t) => {
   await using cluster = await createCluster({ entryBytesMax: 4_096 });
   for (const at of range) await cluster.set(`k${at}`, textAt(at));
   let runs = 0;
@@ -40,7 +40,7 @@ test('a transaction that has read much runs again with what is there now', async
   t.is(runs, 2);
 });
 
-test('failed conditions and a transaction get more than 16 MiB of values', async (t) => {
+test('failed conditional writes and a transaction can each return more than 16 MiB of values', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
   const keys = range.map((at) => `k${at}`);
   const large = new Uint8Array(500_000);

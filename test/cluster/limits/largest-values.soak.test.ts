@@ -1,4 +1,4 @@
-/** Whatever `set` accepts, every other write accepts too. The limits are those of real nodes. */
+/** Tests that every kind of write accepts the largest key and value that `set()` accepts. */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';

@@ -6,7 +6,7 @@ const codesOf = async (calls) =>
   (await Promise.allSettled(calls)).flatMap(({ reason }) => reason?.code ?? []);
 
 test.serial(
-  'the largest writes fit behind another call of the same tick, and larger ones are rejected',
+  'the largest multi-key writes succeed after another call in the same tick, and larger ones are rejected',
   async (t) => {
     await using cluster = await createCluster({ size: 1, threads: 0, entryBytesMax: 8_192 });
     const entries = (bytes) =>

@@ -1,5 +1,7 @@
-// The smallest options that are legal: every ring, log and part of a snapshot is as short as it may
-// be, and nothing may depend on there being more room.
+/**
+ * Tests a cluster with the smallest allowed `entryBytesMax` and `logBytesMax`, which minimize the
+ * size of every ring buffer, log and snapshot chunk.
+ */
 import test from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
@@ -12,7 +14,7 @@ const least = {
   entryBytesMax,
   logBytesMax: 16 * entryBytesMax,
 } satisfies ClusterOptions;
-/** A string takes a byte more than it is long. */
+/** An encoded string is one byte longer than its text. */
 const largest = 'x'.repeat(entryBytesMax / 2 - 1);
 
 const fullOf = (key: string): string => key + largest.slice(key.length);
@@ -48,7 +50,7 @@ test.serial('values of the largest size are written, replaced, read and deleted'
 for (const kind of ['memory', 'disk'] as const) {
   for (const checkpointBytes of [entryBytesMax, least.logBytesMax / 2]) {
     test.serial(
-      `a member is away for ever, and comes back: ${kind}, ${checkpointBytes}`,
+      `a node that missed five times the log's capacity catches up (${kind}, checkpointBytes: ${checkpointBytes})`,
       async (t) => {
         const durability = kind === 'disk' ? { dataDir: directoryOf(t) } : {};
         await using cluster = await createCluster({ ...least, ...durability, checkpointBytes });

@@ -1,4 +1,7 @@
-/** The defaults under the memory limit of a container. The limit is mocked: nothing enforces it. */
+/**
+ * Tests how the default size limits are derived from the memory limit of a container. The memory
+ * limit is mocked, so nothing enforces it.
+ */
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { join } from 'node:path';
@@ -44,14 +47,17 @@ function limitsOf(options: object): number[] {
   return [storeBytesMax, logBytesMax, historyBytesMax, outstandingBytesMax].map((n) => n / mebi);
 }
 
-test.serial('without a memory limit, or with a huge one, the defaults stay', (t) => {
-  for (const mebibytes of [undefined, 0, 2 ** 43, 2 ** 44, 65_536]) {
-    limitTo(t, mebibytes);
+test.serial(
+  'without a memory limit, or with a huge one, the default limits are not lowered',
+  (t) => {
+    for (const mebibytes of [undefined, 0, 2 ** 43, 2 ** 44, 65_536]) {
+      limitTo(t, mebibytes);
+      t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
+    }
+    process.constrainedMemory = undefined;
     t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
-  }
-  process.constrainedMemory = undefined;
-  t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
-});
+  },
+);
 
 test.serial("the computer's memory lowers the defaults as a container's limit does", (t) => {
   for (const container of [undefined, 512, 4_096]) {
@@ -68,36 +74,42 @@ test.serial('with ample memory, keys are not charged for their overhead', (t) =>
   t.true(storeBytesBySize[8] < 1_792 * mebi, 'the limit still follows a resize to nine nodes');
 });
 
-test.serial('a store that is too large for a smaller computer opens complete @slow', async (t) => {
-  const options = { ...quick, dataDir: directoryOf(t) };
-  {
-    await using large = await createCluster(options);
-    await write(large, 'a', 6);
-  }
-  limitTo(t, undefined, 64);
+test.serial(
+  'a store that is too large for a smaller computer opens with all of its data, and rejects new data @slow',
+  async (t) => {
+    const options = { ...quick, dataDir: directoryOf(t) };
+    {
+      await using large = await createCluster(options);
+      await write(large, 'a', 6);
+    }
+    limitTo(t, undefined, 64);
 
-  await using small = await createCluster(options);
+    await using small = await createCluster(options);
 
-  t.deepEqual([await small.count(), await small.get('a/47')], [48, value]);
-  await t.throwsAsync(small.set('b', value), full);
-});
+    t.deepEqual([await small.count(), await small.get('a/47')], [48, value]);
+    await t.throwsAsync(small.set('b', value), full);
+  },
+);
 
-test.serial('the defaults follow the memory limit, the nodes and the disk', (t) => {
-  const cases = [
-    [64, {}, [4, 16, 4, 4]],
-    [512, {}, [26, 16, 8, 9]],
-    [512, { dataDir: 'd' }, [46, 256, 8, 17]],
-    [512, { dataDir: 'd', size: 1 }, [189, 256, 24, 64]],
-    [4_096, {}, [448, 64, 64, 141]],
-  ] as const;
+test.serial(
+  'the default limits depend on the memory limit, the number of nodes and whether there is a dataDir',
+  (t) => {
+    const cases = [
+      [64, {}, [4, 16, 4, 4]],
+      [512, {}, [26, 16, 8, 9]],
+      [512, { dataDir: 'd' }, [46, 256, 8, 17]],
+      [512, { dataDir: 'd', size: 1 }, [189, 256, 24, 64]],
+      [4_096, {}, [448, 64, 64, 141]],
+    ] as const;
 
-  for (const [mebibytes, options, limits] of cases) {
-    limitTo(t, mebibytes);
-    t.deepEqual(limitsOf(options), limits);
-  }
-});
+    for (const [mebibytes, options, limits] of cases) {
+      limitTo(t, mebibytes);
+      t.deepEqual(limitsOf(options), limits);
+    }
+  },
+);
 
-test.serial('stated options win over the memory limit', (t) => {
+test.serial('explicit limits override those derived from the memory limit', (t) => {
   limitTo(t, 512);
   const stated = 300 * mebi;
   const others = { logBytesMax: stated, historyBytesMax: stated, outstandingBytesMax: stated };
@@ -109,46 +121,52 @@ test.serial('stated options win over the memory limit', (t) => {
   t.deepEqual(limitsOf({ checkpointBytes: 20 * mebi, historyBytes: 9 * mebi }), [21, 40, 9, 5]);
 });
 
-test.serial('whatever its keys are, a store takes what it took in 0.3.0', (t) => {
-  const cases = [
-    [128, { dataDir: 'd', size: 1 }, 9],
-    [512, {}, 9],
-    [512, { dataDir: 'd' }, 17],
-    [512, { dataDir: 'd', size: 1 }, 77],
-    [2_048, {}, 66],
-    [4_096, { dataDir: 'd' }, 227],
-  ] as const;
+test.serial(
+  'whatever the size of its keys, a store can hold at least as many bytes as in 0.3.0',
+  (t) => {
+    const cases = [
+      [128, { dataDir: 'd', size: 1 }, 9],
+      [512, {}, 9],
+      [512, { dataDir: 'd' }, 17],
+      [512, { dataDir: 'd', size: 1 }, 77],
+      [2_048, {}, 66],
+      [4_096, { dataDir: 'd' }, 227],
+    ] as const;
 
-  for (const [mebibytes, given, least] of cases) {
-    limitTo(t, mebibytes);
-    const options = resolveOptions(given);
-    t.is(limitsBySize(options).leastBytesBySize[options.nodes.length - 1], least * mebi);
-  }
-});
+    for (const [mebibytes, given, least] of cases) {
+      limitTo(t, mebibytes);
+      const options = resolveOptions(given);
+      t.is(limitsBySize(options).leastBytesBySize[options.nodes.length - 1], least * mebi);
+    }
+  },
+);
 
-soak('tiny keys count what they take in memory, even in one burst', async (t) => {
-  limitTo(t, 128);
-  const options = { ...quick, size: 1, dataDir: directoryOf(t) };
-  await using cluster = await createCluster(options);
-  const warned = new Promise((resolve) => cluster.on('store-nearly-full', resolve));
-  const batch = (name: number) => Array.from({ length: 10_000 }, (_, at) => [`${name}/${at}`, 1]);
-  const fill = async (): Promise<number> => {
-    await Promise.allSettled(Array.from({ length: 40 }, (_, at) => cluster.setMany(batch(at))));
-    return cluster.count();
-  };
+soak(
+  'the memory overhead of tiny keys counts toward the limit, even within one burst',
+  async (t) => {
+    limitTo(t, 128);
+    const options = { ...quick, size: 1, dataDir: directoryOf(t) };
+    await using cluster = await createCluster(options);
+    const warned = new Promise((resolve) => cluster.on('store-nearly-full', resolve));
+    const batch = (name: number) => Array.from({ length: 10_000 }, (_, at) => [`${name}/${at}`, 1]);
+    const fill = async (): Promise<number> => {
+      await Promise.allSettled(Array.from({ length: 40 }, (_, at) => cluster.setMany(batch(at))));
+      return cluster.count();
+    };
 
-  const keys = await fill();
+    const keys = await fill();
 
-  const [{ storeBytes }] = cluster.status().nodes;
-  const share = (storeBytes + keyMemoryBytes * keys) / cluster.options.storeBytesMax;
-  t.true(share > 0.95 && share < 1.05, `${keys} keys take ${share} of the limit`);
-  t.like(await warned, { resource: 'bytes' });
-  await t.throwsAsync(cluster.setMany(batch(40)), full);
-  await cluster.restart('n1');
-  t.is(await cluster.count(), keys);
-  await cluster.delete({ prefix: '' });
-  t.is(await fill(), keys);
-});
+    const [{ storeBytes }] = cluster.status().nodes;
+    const share = (storeBytes + keyMemoryBytes * keys) / cluster.options.storeBytesMax;
+    t.true(share > 0.95 && share < 1.05, `${keys} keys take ${share} of the limit`);
+    t.like(await warned, { resource: 'bytes' });
+    await t.throwsAsync(cluster.setMany(batch(40)), full);
+    await cluster.restart('n1');
+    t.is(await cluster.count(), keys);
+    await cluster.delete({ prefix: '' });
+    t.is(await fill(), keys);
+  },
+);
 
 test.serial('under a memory limit, the store first warns and then rejects writes', async (t) => {
   limitTo(t, 64);
@@ -161,78 +179,90 @@ test.serial('under a memory limit, the store first warns and then rejects writes
   t.like(await warned, { resource: 'bytes' });
 });
 
-test.serial('under a memory limit a burst waits with no more than the store holds', async (t) => {
-  limitTo(t, 512);
-  await using cluster = await createCluster(quick);
+test.serial(
+  'under a memory limit, a burst is rejected once it exceeds the derived outstandingBytesMax',
+  async (t) => {
+    limitTo(t, 512);
+    await using cluster = await createCluster(quick);
 
-  const burst = await Promise.allSettled(
-    Array.from({ length: 160 }, () => cluster.set('k', value)),
-  );
+    const burst = await Promise.allSettled(
+      Array.from({ length: 160 }, () => cluster.set('k', value)),
+    );
 
-  const refusals = burst.flatMap((call) => (call.status === 'rejected' ? [call.reason] : []));
-  // The batch that reaches the limit is still filled.
-  const mebibytes = (burst.length - refusals.length) / 8;
-  t.true(mebibytes >= 9 && mebibytes < 11, `${mebibytes} MiB were accepted`);
-  t.like(refusals[0], { code: 'RAFT_OVERLOADED', details: { outstandingBytesMax: 9 * mebi } });
-  await t.notThrowsAsync(cluster.set('k', value));
-});
+    const refusals = burst.flatMap((call) => (call.status === 'rejected' ? [call.reason] : []));
+    // The batch that reaches the limit is still filled.
+    const mebibytes = (burst.length - refusals.length) / 8;
+    t.true(mebibytes >= 9 && mebibytes < 11, `${mebibytes} MiB were accepted`);
+    t.like(refusals[0], { code: 'RAFT_OVERLOADED', details: { outstandingBytesMax: 9 * mebi } });
+    await t.notThrowsAsync(cluster.set('k', value));
+  },
+);
 
-soak('data above the default opens, and the default is not recorded', async (t) => {
-  const [dataDir, restoreFrom] = ['data', 'export'].map((name) => join(directoryOf(t), name));
-  const check = async (cluster: Cluster): Promise<void> => {
-    t.deepEqual([await cluster.count(), await cluster.get('a/0')], [128, value]);
+soak(
+  'data beyond the derived limit still opens and restores, and the derived limit is not stored',
+  async (t) => {
+    const [dataDir, restoreFrom] = ['data', 'export'].map((name) => join(directoryOf(t), name));
+    const check = async (cluster: Cluster): Promise<void> => {
+      t.deepEqual([await cluster.count(), await cluster.get('a/0')], [128, value]);
+      await t.throwsAsync(cluster.set('more', value), full);
+      await cluster.delete({ prefix: 'a/' });
+      await cluster.set('more', value);
+      await cluster.close();
+    };
+    const large = await createCluster({ ...quick, dataDir });
+    await write(large, 'a', 16);
+    await large.exportSnapshot(restoreFrom);
+    await large.close();
+
+    limitTo(t, 64);
+
+    await check(await createCluster({ ...quick, dataDir }));
+    await check(await createCluster({ ...quick, restoreFrom }));
+    t.is(storedClusterIn(dataDir).options.storeBytesMax, undefined);
+  },
+);
+
+soak(
+  'a shared store uses the limit derived by its current host, not by its client processes',
+  async (t) => {
+    const options = { ...quick, size: 1, dataDir: directoryOf(t), shared: true };
+    limitTo(t, 64);
+    const host = await openStore(options);
+    limitTo(t, 4_096);
+    await using guest = await openStore(options);
+
+    await write(guest, 'a', 4);
+    await t.throwsAsync(guest.set('more', value), full);
+    await host.close();
+
+    await t.notThrowsAsync(write(guest, 'b', 1));
+  },
+);
+
+soak(
+  'the derived storeBytesMax shrinks when a node is added, and grows when one is removed',
+  async (t) => {
+    limitTo(t, 160);
+    const options = { ...quick, size: 1, dataDir: directoryOf(t) };
+    const cluster = await createCluster(options);
+    t.teardown(() => cluster.close());
+    await write(cluster, 'a', 5);
+
+    process.memoryUsage.rss = () => 120 * mebi;
+    await t.throwsAsync(cluster.addNode(), { ...full, message: /Adding the nodes needs 48 MiB/ });
+    t.is(cluster.nodes.length, 1);
+    process.memoryUsage.rss = () => 100 * mebi;
+    await cluster.addNode('n2');
     await t.throwsAsync(cluster.set('more', value), full);
-    await cluster.delete({ prefix: 'a/' });
+    await cluster.removeNode('n2');
     await cluster.set('more', value);
+    await cluster.addNode('n3');
     await cluster.close();
-  };
-  const large = await createCluster({ ...quick, dataDir });
-  await write(large, 'a', 16);
-  await large.exportSnapshot(restoreFrom);
-  await large.close();
 
-  limitTo(t, 64);
-
-  await check(await createCluster({ ...quick, dataDir }));
-  await check(await createCluster({ ...quick, restoreFrom }));
-  t.is(storedClusterIn(dataDir).options.storeBytesMax, undefined);
-});
-
-soak('a shared store has the limit of its host, whatever the others have', async (t) => {
-  const options = { ...quick, size: 1, dataDir: directoryOf(t), shared: true };
-  limitTo(t, 64);
-  const host = await openStore(options);
-  limitTo(t, 4_096);
-  await using guest = await openStore(options);
-
-  await write(guest, 'a', 4);
-  await t.throwsAsync(guest.set('more', value), full);
-  await host.close();
-
-  await t.notThrowsAsync(write(guest, 'b', 1));
-});
-
-soak('the limit of the store follows the number of nodes', async (t) => {
-  limitTo(t, 160);
-  const options = { ...quick, size: 1, dataDir: directoryOf(t) };
-  const cluster = await createCluster(options);
-  t.teardown(() => cluster.close());
-  await write(cluster, 'a', 5);
-
-  process.memoryUsage.rss = () => 120 * mebi;
-  await t.throwsAsync(cluster.addNode(), { ...full, message: /Adding the nodes needs 48 MiB/ });
-  t.is(cluster.nodes.length, 1);
-  process.memoryUsage.rss = () => 100 * mebi;
-  await cluster.addNode('n2');
-  await t.throwsAsync(cluster.set('more', value), full);
-  await cluster.removeNode('n2');
-  await cluster.set('more', value);
-  await cluster.addNode('n3');
-  await cluster.close();
-
-  await using reopened = await createCluster(options);
-  t.deepEqual(
-    [cluster.options.storeBytesMax, reopened.options.storeBytesMax],
-    [45 * mebi, 5 * mebi],
-  );
-});
+    await using reopened = await createCluster(options);
+    t.deepEqual(
+      [cluster.options.storeBytesMax, reopened.options.storeBytesMax],
+      [45 * mebi, 5 * mebi],
+    );
+  },
+);

@@ -1,4 +1,7 @@
-/** The process warning about idempotency records, and the sizing advice of a full store. */
+/**
+ * Tests the BALSA_ONCE_RECORDS process warning, which is emitted when idempotency records (the
+ * stored results of calls with `once`) use half of the space available to them.
+ */
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
@@ -67,32 +70,38 @@ function assertWarnedAtHalf(t: ExecutionContext, warnings: string[], fitting: nu
   t.true(Math.abs(count - fitting / 2) <= tolerance, `warned at ${count} of ${fitting}`);
 }
 
-test.serial('records warn at half of their space, with the advice of the error', async (t) => {
-  const warnings = warningsOf(t);
-  await using cluster = await createCluster(small);
-  const events: string[] = [];
-  cluster.onAny(({ kind, resource }) => resource && events.push(`${kind} ${resource}`));
+test.serial(
+  "the warning comes at half of the records' space, with the same advice as the later error",
+  async (t) => {
+    const warnings = warningsOf(t);
+    await using cluster = await createCluster(small);
+    const events: string[] = [];
+    cluster.onAny(({ kind, resource }) => resource && events.push(`${kind} ${resource}`));
 
-  const { count, message } = await fill((id) => write(cluster, id));
+    const { count, message } = await fill((id) => write(cluster, id));
 
-  assertWarnedAtHalf(t, warnings, count);
-  t.regex(warnings[0], advice);
-  const [sizing] = /The space for idempotency records is .*/s.exec(warnings[0]);
-  t.true(message.includes(sizing));
-  t.deepEqual(events, ['store-nearly-full bytes']);
-});
+    assertWarnedAtHalf(t, warnings, count);
+    t.regex(warnings[0], advice);
+    const [sizing] = /The space for idempotency records is .*/s.exec(warnings[0]);
+    t.true(message.includes(sizing));
+    t.deepEqual(events, ['store-nearly-full bytes']);
+  },
+);
 
-test.serial('other data reduces the space, and its event does not hide the warning', async (t) => {
-  const warnings = warningsOf(t);
-  await using cluster = await createCluster({ ...small, storeBytesMax: 4 * storeBytesMax });
-  const nearlyFull = cluster.once('store-nearly-full', { signal: AbortSignal.timeout(60_000) });
-  await cluster.set('other', new Uint8Array(0.81 * 4 * storeBytesMax));
-  await nearlyFull;
+test.serial(
+  "other data reduces the records' space, and an earlier store-nearly-full event does not suppress the warning",
+  async (t) => {
+    const warnings = warningsOf(t);
+    await using cluster = await createCluster({ ...small, storeBytesMax: 4 * storeBytesMax });
+    const nearlyFull = cluster.once('store-nearly-full', { signal: AbortSignal.timeout(60_000) });
+    await cluster.set('other', new Uint8Array(0.81 * 4 * storeBytesMax));
+    await nearlyFull;
 
-  const { count } = await fill((id) => write(cluster, id));
+    const { count } = await fill((id) => write(cluster, id));
 
-  assertWarnedAtHalf(t, warnings, count);
-});
+    assertWarnedAtHalf(t, warnings, count);
+  },
+);
 
 test.serial('a few records in a store that other data fills cause no warning', async (t) => {
   const warnings = warningsOf(t);
@@ -118,15 +127,18 @@ test.serial('records with a short TTL expire instead of filling the store @slow'
   t.deepEqual(warnings, []);
 });
 
-test.serial('records of submit have their separate space as well @slow', async (t) => {
-  const warnings = warningsOf(t);
-  await using cluster = await createCluster({ ...small, stateMachine, dataDir: directoryOf(t) });
+test.serial(
+  'the warning also comes at half capacity for submit() records, which have separate space @slow',
+  async (t) => {
+    const warnings = warningsOf(t);
+    await using cluster = await createCluster({ ...small, stateMachine, dataDir: directoryOf(t) });
 
-  const { count, message } = await fill((id) => cluster.submit(500_000, { once: `${id}` }));
+    const { count, message } = await fill((id) => cluster.submit(500_000, { once: `${id}` }));
 
-  assertWarnedAtHalf(t, warnings, count);
-  t.regex(message, advice);
-});
+    assertWarnedAtHalf(t, warnings, count);
+    t.regex(message, advice);
+  },
+);
 
 test.serial('in a container, the memory overhead of each record counts @slow', async (t) => {
   const warnings = warningsOf(t);
@@ -145,22 +157,25 @@ test.serial('in a container, the memory overhead of each record counts @slow', a
   assertWarnedAtHalf(t, warnings, 500 * count);
 });
 
-test.serial('new leaders, restarts and a second crossing do not warn again @slow', async (t) => {
-  const warnings = warningsOf(t);
-  await using cluster = await createCluster({ ...small, size: 3 });
-  await writeMany(cluster, 40);
-  await until(() => warnings.length > 0);
+test.serial(
+  'the warning is not repeated after leader changes, restarts or crossing the threshold again @slow',
+  async (t) => {
+    const warnings = warningsOf(t);
+    await using cluster = await createCluster({ ...small, size: 3 });
+    await writeMany(cluster, 40);
+    await until(() => warnings.length > 0);
 
-  for (const id of ['n1', 'n2', 'n3']) {
-    await cluster.restart(id);
+    for (const id of ['n1', 'n2', 'n3']) {
+      await cluster.restart(id);
+      await flushWarnings(cluster);
+    }
+    await cluster.delete(onceRange);
+    await writeMany(cluster, 40);
     await flushWarnings(cluster);
-  }
-  await cluster.delete(onceRange);
-  await writeMany(cluster, 40);
-  await flushWarnings(cluster);
 
-  t.is(warnings.length, 1);
-});
+    t.is(warnings.length, 1);
+  },
+);
 
 for (const shared of [false, true]) {
   test.serial(`a reopened store warns without a write (shared: ${shared}) @slow`, async (t) => {

@@ -1,11 +1,13 @@
-/** Real threads, because only these are killed in the middle of a write. */
+/**
+ * Tests the snapshots of an in-memory cluster when its threads are killed in the middle of a write.
+ */
 
 import { createCluster } from '../../../src/index.js';
 import { trials } from '../../support/seeds.js';
 import { soak } from '../../support/soak.js';
 
 soak(
-  'a store in memory keeps its log short, and its keys when all threads are killed',
+  'an in-memory store trims its log, and keeps its keys when all node threads are killed under load',
   async (t) => {
     await using cluster = await createCluster({ historyBytes: 2 ** 16, requestTimeoutMs: 120_000 });
     const expected = new Map<string, string>();

@@ -1,4 +1,7 @@
-/** A file of its own: ava gives it a process of its own, whose memory nothing else moves. */
+/**
+ * Tests that closed clusters release their memory. The test has a file to itself, so that nothing
+ * else changes the process's resident memory.
+ */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
@@ -17,7 +20,7 @@ async function comeAndGo(clusters: number): Promise<number> {
   return process.memoryUsage.rss() / 2 ** 20;
 }
 
-test('clusters that come and go leave no memory behind', async (t) => {
+test('creating and closing five clusters grows the resident memory by less than 130 MiB', async (t) => {
   t.timeout(hangMs);
   const before = await comeAndGo(2);
 

@@ -1,7 +1,7 @@
 /**
- * Linux starts a child only if memory and swap could hold a copy of all that is writable, so a
- * cluster must not make more of it writable than it uses. A file of its own, so that ava gives it a
- * process of its own.
+ * Tests that a cluster maps little writable memory. Linux starts a child process only if memory and
+ * swap could hold a copy of all writable mappings. The test has a file, and so a process, to
+ * itself.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { connect, createCluster } from '../../../src/index.js';
 
-/** Bytes of private mappings that this process may write to. */
+/** Returns the MiB of private mappings that this process can write to. */
 function writableMebibytes(): number {
   const mappings = readFileSync('/proc/self/maps', 'utf8').matchAll(/^(\w+)-(\w+) .w.p/gm);
   const sizes = [...mappings].map(([, from = '', to = '']) => {
@@ -32,22 +32,25 @@ async function writableOfThreads(count: number): Promise<number> {
 
 const linuxTest = process.platform === 'linux' ? test : test.skip;
 
-linuxTest('an empty cluster has 256 MiB of writable memory at most, a client 4 MiB', async (t) => {
-  const ofThreads = await writableOfThreads(3);
-  const before = writableMebibytes();
-  await using cluster = await createCluster();
-  await cluster.set('k', 1);
-  const ofCluster = writableMebibytes() - before - ofThreads;
-  t.true(ofCluster <= 256, `${ofCluster} MiB`);
+linuxTest(
+  'an empty cluster maps at most 256 MiB of writable memory, and each client at most 4 MiB',
+  async (t) => {
+    const ofThreads = await writableOfThreads(3);
+    const before = writableMebibytes();
+    await using cluster = await createCluster();
+    await cluster.set('k', 1);
+    const ofCluster = writableMebibytes() - before - ofThreads;
+    t.true(ofCluster <= 256, `${ofCluster} MiB`);
 
-  const withCluster = writableMebibytes();
-  const clients = 50;
-  for (let at = 0; at < clients; at += 1) await connect(await cluster.port());
-  const ofClient = (writableMebibytes() - withCluster) / clients;
-  t.true(ofClient <= 4, `${ofClient} MiB`);
+    const withCluster = writableMebibytes();
+    const clients = 50;
+    for (let at = 0; at < clients; at += 1) await connect(await cluster.port());
+    const ofClient = (writableMebibytes() - withCluster) / clients;
+    t.true(ofClient <= 4, `${ofClient} MiB`);
 
-  // The rings grow with what they carry.
-  const value = 'x'.repeat(500_000);
-  await Promise.all(Array.from({ length: 8 }, (_, at) => cluster.set(`large ${at}`, value)));
-  t.is(await cluster.get('large 7'), value);
-});
+    // The rings grow with what they carry.
+    const value = 'x'.repeat(500_000);
+    await Promise.all(Array.from({ length: 8 }, (_, at) => cluster.set(`large ${at}`, value)));
+    t.is(await cluster.get('large 7'), value);
+  },
+);

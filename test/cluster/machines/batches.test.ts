@@ -1,4 +1,4 @@
-/** Commands and queries that share a batch with other calls. */
+/** Tests a custom state machine's commands and queries when they share a batch with other calls. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -107,16 +107,19 @@ test('submit and query report a bad call by rejecting, and never throw', async (
   t.deepEqual(closed, Array(3).fill('RAFT_STOPPED'));
 });
 
-test.serial('a jump of the wall clock between two commands of one batch is noticed', async (t) => {
-  await using cluster = await open(t);
-  const { now } = Date;
-  t.teardown(() => Object.assign(Date, { now }));
-  const dayMs = 86_400_000;
+test.serial(
+  'a wall clock jump between two commands of one batch shows in their timestamps',
+  async (t) => {
+    await using cluster = await open(t);
+    const { now } = Date;
+    t.teardown(() => Object.assign(Date, { now }));
+    const dayMs = 86_400_000;
 
-  const before = cluster.submit('time');
-  Date.now = () => now() + dayMs;
-  const after = cluster.submit('time');
+    const before = cluster.submit('time');
+    Date.now = () => now() + dayMs;
+    const after = cluster.submit('time');
 
-  const jumpMs = (await after).result - (await before).result;
-  t.is(Math.round(jumpMs / dayMs), 1);
-});
+    const jumpMs = (await after).result - (await before).result;
+    t.is(Math.round(jumpMs / dayMs), 1);
+  },
+);

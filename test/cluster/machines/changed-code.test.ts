@@ -1,6 +1,7 @@
 /**
- * A state machine whose code changes without a new `version` keeps the acknowledged state. After a
- * close it starts from a snapshot, and after a crash its replay is checked against the receipts.
+ * Tests that acknowledged state is kept when a state machine's code changes without a new
+ * `version`. After a clean close, the new code starts from a snapshot. After a crash, its replay of
+ * the log is checked against receipts, which are checksums that the old code recorded.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,7 +26,7 @@ interface Code {
 const fee = { imported: 'export const fee = 5;' };
 const refusal = { code: 'RAFT_WRONG_MACHINE', message: /open the store once with the previous/ };
 
-/** Writes a release of a till into a new folder, and returns the options that open it. */
+/** Writes a cash register state machine into a new folder, and returns the options that open it. */
 function deploy(t: ExecutionContext, dataDir: string, code: Code) {
   const {
     imported = 'export const fee = 0;',
@@ -66,7 +67,7 @@ async function totalOf(release: Release): Promise<unknown> {
   return await cluster.query(null);
 }
 
-test.serial('after a close, changed code keeps the state, also on a new node', async (t) => {
+test.serial('after a clean close, changed code keeps the state, also on a new node', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using first = await createCluster({ ...deploy(t, dataDir, {}), size: 1 });
@@ -96,7 +97,7 @@ const changes: Record<string, readonly [before: Code, after: Code]> = {
 };
 for (const [title, [before, after]] of Object.entries(changes)) {
   test.serial(
-    `after a crash, the old code has to close the store for a change of ${title}`,
+    `after a crash, new code is rejected until the old code has closed the store, for a change of ${title}`,
     async (t) => {
       const dataDir = directoryOf(t);
       await crash(deploy(t, dataDir, before));
@@ -137,20 +138,23 @@ for (const [title, [before, after]] of Object.entries(harmless)) {
   });
 }
 
-test.serial('after a crash, a changed environment variable is noticed @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  const code = {
-    result: 'null',
-    imported: 'export const fee = Number(process.env.TILL_FEE ?? 0);',
-  };
-  await crash(deploy(t, dataDir, code));
-  process.env['TILL_FEE'] = '5';
-  t.teardown(() => delete process.env['TILL_FEE']);
+test.serial(
+  'after a crash, a change to an environment variable that the code reads is detected @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const code = {
+      result: 'null',
+      imported: 'export const fee = Number(process.env.TILL_FEE ?? 0);',
+    };
+    await crash(deploy(t, dataDir, code));
+    process.env['TILL_FEE'] = '5';
+    t.teardown(() => delete process.env['TILL_FEE']);
 
-  await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
-});
+    await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+  },
+);
 
-test.serial('after a crash, a change in a linked ESM-only package is noticed @slow', async (t) => {
+test.serial('after a crash, a change in a linked ESM-only package is detected @slow', async (t) => {
   const dataDir = directoryOf(t);
   const withFee = (cents: number): Release => {
     const release = deploy(t, dataDir, { result: 'null', imported: "export * from 'rules';" });
@@ -167,20 +171,23 @@ test.serial('after a crash, a change in a linked ESM-only package is noticed @sl
   t.is(await totalOf(withFee(0)), 300);
 });
 
-test.serial('after a crash, a changed configuration file is noticed @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  const imported = `import { readFileSync } from 'node:fs';
+test.serial(
+  'after a crash, a change to a configuration file that the code reads is detected @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const imported = `import { readFileSync } from 'node:fs';
     export const fee = Number(readFileSync(new URL('./fee.json', import.meta.url)));`;
-  const withFee = (cents: string): Release => {
-    const release = deploy(t, dataDir, { result: 'null', imported });
-    writeFileSync(new URL('fee.json', release.stateMachine), cents);
-    return release;
-  };
-  await crash(withFee('0'));
+    const withFee = (cents: string): Release => {
+      const release = deploy(t, dataDir, { result: 'null', imported });
+      writeFileSync(new URL('fee.json', release.stateMachine), cents);
+      return release;
+    };
+    await crash(withFee('0'));
 
-  await t.throwsAsync(totalOf(withFee('5')), refusal);
-  t.is(await totalOf(withFee('0')), 300);
-});
+    await t.throwsAsync(totalOf(withFee('5')), refusal);
+    t.is(await totalOf(withFee('0')), 300);
+  },
+);
 
 test.serial(
   'a large state opens after a crash if an unrelated variable changed @slow',
@@ -198,18 +205,21 @@ test.serial(
   },
 );
 
-test.serial('after a crash, other results from a hidden input are noticed @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  const code = { imported: 'export const fee = globalThis.tillFee ?? 0;' };
-  await crash(deploy(t, dataDir, code));
-  Reflect.set(globalThis, 'tillFee', 5);
-  t.teardown(() => Reflect.deleteProperty(globalThis, 'tillFee'));
+test.serial(
+  'after a crash, different results caused by a global variable are detected @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const code = { imported: 'export const fee = globalThis.tillFee ?? 0;' };
+    await crash(deploy(t, dataDir, code));
+    Reflect.set(globalThis, 'tillFee', 5);
+    t.teardown(() => Reflect.deleteProperty(globalThis, 'tillFee'));
 
-  await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
-});
+    await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+  },
+);
 
 test.serial(
-  'a node that failed its check fails again after the others went on @slow',
+  'a node that missed a clean close never serves a state that changed code replayed differently @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     const [before, after] = [{ result: 'null' }, { result: 'null', ...fee }].map((code) =>
@@ -230,12 +240,15 @@ test.serial(
   },
 );
 
-test.serial("code that lists '' in replays applies the old commands again @slow", async (t) => {
-  const dataDir = directoryOf(t);
-  await crash(deploy(t, dataDir, {}));
+test.serial(
+  "code that lists '' in replays may replay the unversioned commands after a crash @slow",
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await crash(deploy(t, dataDir, {}));
 
-  t.is(await totalOf(deploy(t, dataDir, { ...fee, members: "version: 1, replays: ['']" })), 285);
-});
+    t.is(await totalOf(deploy(t, dataDir, { ...fee, members: "version: 1, replays: ['']" })), 285);
+  },
+);
 
 test.serial('a replay that fails its check saves no snapshot @slow', async (t) => {
   const dataDir = directoryOf(t);
@@ -258,34 +271,45 @@ test.serial('a replay that fails its check saves no snapshot @slow', async (t) =
   t.deepEqual(snapshots(), saved);
 });
 
-test.serial('a command does not wait for the whole snapshot of a large state', async (t) => {
-  const members = `*snapshot() {
+test.serial(
+  "to compute a receipt, a command reads only the first 256 KiB of a large state's snapshot",
+  async (t) => {
+    const members = `*snapshot() {
     for (total = 0; total < 100; total += 1) yield new Uint8Array(2 ** 16);
   }`;
-  await using cluster = await createCluster({ ...deploy(t, directoryOf(t), { members }), size: 1 });
+    await using cluster = await createCluster({
+      ...deploy(t, directoryOf(t), { members }),
+      size: 1,
+    });
 
-  await cluster.submit(1);
+    await cluster.submit(1);
 
-  t.is(await cluster.query(null), 4, 'the fifth piece exceeds the 256 KiB of a receipt');
-});
+    t.is(await cluster.query(null), 4, 'the fifth piece exceeds the 256 KiB of a receipt');
+  },
+);
 
-test.serial('the receipts that a snapshot covers are dropped @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  const options = { ...deploy(t, dataDir, {}), size: 1, syncPolicy: 'none' } as const;
-  {
-    await using cluster = await createCluster(options);
-    for (let count = 0; count < 20_000; count += 1) await cluster.submit(1);
-    await cluster.crash('n1', { restart: false });
-  }
+test.serial(
+  'receipts covered by a snapshot are deleted, and the rest still detect changed code @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const options = { ...deploy(t, dataDir, {}), size: 1, syncPolicy: 'none' } as const;
+    {
+      await using cluster = await createCluster(options);
+      for (let count = 0; count < 20_000; count += 1) await cluster.submit(1);
+      await cluster.crash('n1', { restart: false });
+    }
 
-  t.true(statSync(join(dataDir, 'n1/machines.receipts')).size < 10_000 * receiptBytes);
-  await t.throwsAsync(totalOf(deploy(t, dataDir, fee)), refusal);
-});
+    t.true(statSync(join(dataDir, 'n1/machines.receipts')).size < 10_000 * receiptBytes);
+    await t.throwsAsync(totalOf(deploy(t, dataDir, fee)), refusal);
+  },
+);
 
-test.serial('changed code does not take over from a host that was killed @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  const old = deploy(t, dataDir, { result: 'null' });
-  const script = `
+test.serial(
+  'a process with changed code cannot take over a shared store whose host was killed @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const old = deploy(t, dataDir, { result: 'null' });
+    const script = `
     const { openStore } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.js'))});
     const options = ${JSON.stringify({ dataDir, shared: true })};
     const store = await openStore({ ...options, machines: { till: new URL('${old.stateMachine}') } });
@@ -294,20 +318,21 @@ test.serial('changed code does not take over from a host that was killed @slow',
       process.kill(process.pid, 'SIGKILL');
     });
     console.log('open');`;
-  const host = spawn(process.execPath, ['--input-type=module', '-e', script]);
-  t.teardown(() => host.kill());
-  const signal = AbortSignal.timeout(hangMs);
-  await once(host.stdout, 'data', { signal });
-  const join = ({ stateMachine }: Release) =>
-    openStore({ dataDir, shared: true, machines: { till: stateMachine }, retry: true });
-  {
-    await using store = await join(deploy(t, dataDir, { result: 'null', ...fee }));
-    host.stdin.write('go');
-    await once(host, 'exit', { signal });
+    const host = spawn(process.execPath, ['--input-type=module', '-e', script]);
+    t.teardown(() => host.kill());
+    const signal = AbortSignal.timeout(hangMs);
+    await once(host.stdout, 'data', { signal });
+    const join = ({ stateMachine }: Release) =>
+      openStore({ dataDir, shared: true, machines: { till: stateMachine }, retry: true });
+    {
+      await using store = await join(deploy(t, dataDir, { result: 'null', ...fee }));
+      host.stdin.write('go');
+      await once(host, 'exit', { signal });
 
-    await t.throwsAsync(store.machine('till').query(null, { signal }), refusal);
-  }
+      await t.throwsAsync(store.machine('till').query(null, { signal }), refusal);
+    }
 
-  await using store = await join(old);
-  t.is(await store.machine('till').query(null), 300);
-});
+    await using store = await join(old);
+    t.is(await store.machine('till').query(null), 300);
+  },
+);

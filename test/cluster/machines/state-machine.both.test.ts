@@ -1,4 +1,7 @@
-// Threads are the subject here: every node imports the machine in its own.
+/**
+ * Tests a custom state machine on a real cluster: commands and queries, snapshots, errors and
+ * limits.
+ */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +31,7 @@ const moduleOf = (source: string): URL =>
 const summary = ({ code, details }: RaftError): string => `${code} ${details.outcome}`;
 const failure = (call: Promise<unknown>): Promise<string> => call.then(() => 'no failure', summary);
 
-soak('the example takes each job once although the leader dies', async (t) => {
+soak('the job queue example hands out each job once, even though the leader crashes', async (t) => {
   const url = new URL('../../../examples/bring-your-own-state-machine.js', import.meta.url);
 
   const { stdout } = await run(process.execPath, [fileURLToPath(url)], { timeout: 40_000 });
@@ -63,32 +66,35 @@ test.serial('commands and queries return results on every node and client', asyn
   t.is((await client.submit({ kind: 'echo', value: undefined })).result, undefined);
 });
 
-soak('leaders that die have each command done once (§6.3 of the dissertation)', async (t) => {
-  await using cluster = await createCluster({ ...ledger, seed: 3 });
-  await using client = await connect(await cluster.port());
-  using _loss = cluster.link({ between: 'everyone', lossRate: 0.05, duplicateRate: 0.2 });
-  const results: { readonly total: number }[] = [];
+soak(
+  'each command is applied once despite leader crashes and lossy links (§6.3 of the dissertation)',
+  async (t) => {
+    await using cluster = await createCluster({ ...ledger, seed: 3 });
+    await using client = await connect(await cluster.port());
+    using _loss = cluster.link({ between: 'everyone', lossRate: 0.05, duplicateRate: 0.2 });
+    const results: { readonly total: number }[] = [];
 
-  for (let round = 0; round < 3; round += 1) {
-    const calls = Array.from({ length: 200 }, (_, at) =>
-      (at % 2 === 0 ? cluster : client).submit(add),
+    for (let round = 0; round < 3; round += 1) {
+      const calls = Array.from({ length: 200 }, (_, at) =>
+        (at % 2 === 0 ? cluster : client).submit(add),
+      );
+      await cluster.crash(await cluster.waitForLeader());
+      for (const { result } of await Promise.all(calls)) results.push(result as { total: number });
+      // Linearizable: all that was acknowledged is seen, by another client too.
+      t.like(await client.query('state'), { total: results.length });
+    }
+
+    const totals = results.map(({ total }) => total).sort((a, b) => a - b);
+    t.deepEqual(
+      totals,
+      Array.from({ length: 600 }, (_, at) => at + 1),
     );
-    await cluster.crash(await cluster.waitForLeader());
-    for (const { result } of await Promise.all(calls)) results.push(result as { total: number });
-    // Linearizable: all that was acknowledged is seen, by another client too.
-    t.like(await client.query('state'), { total: results.length });
-  }
+    cluster.heal();
+    await cluster.waitForConverged();
+  },
+);
 
-  const totals = results.map(({ total }) => total).sort((a, b) => a - b);
-  t.deepEqual(
-    totals,
-    Array.from({ length: 600 }, (_, at) => at + 1),
-  );
-  cluster.heal();
-  await cluster.waitForConverged();
-});
-
-soak('a node comes back with its machine from the snapshot and the log', async (t) => {
+soak('a restarted node restores its state machine from the snapshot and the log', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
   t.teardown(() => rmSync(dataDir, { recursive: true, force: true }));
   const small = { ...ledger, dataDir, entryBytesMax: 4096, checkpointBytes: 4096 };
@@ -98,7 +104,7 @@ soak('a node comes back with its machine from the snapshot and the log', async (
       await Promise.all(Array.from({ length: 40 }, () => cluster.submit(add)));
     }
     await cluster.waitForConverged();
-    // Only what a snapshot has may be gone from the log.
+    // A trimmed log proves that a snapshot was taken.
     for (const { firstLogIndex } of cluster.status().nodes) t.true(firstLogIndex > 1);
     await cluster.restart('followers');
     t.like(await cluster.query('state'), { total: 800, entries: 800 });
@@ -112,51 +118,57 @@ soak('a node comes back with its machine from the snapshot and the log', async (
   await again.waitForConverged();
 });
 
-soak('a node that was away for long gets the machine in a snapshot (§7)', async (t) => {
-  await using cluster = await createCluster({
-    ...ledger,
-    entryBytesMax: 4096,
-    logBytesMax: 2 ** 17,
-    checkpointBytes: 4096,
-  });
-  await cluster.submit(add);
-  await cluster.waitForConverged();
-  await cluster.crash('n3', { restart: false });
-  const value = 'x'.repeat(1000);
+soak(
+  "a node that is behind the leader's log receives the state machine's state in a snapshot (§7)",
+  async (t) => {
+    await using cluster = await createCluster({
+      ...ledger,
+      entryBytesMax: 4096,
+      logBytesMax: 2 ** 17,
+      checkpointBytes: 4096,
+    });
+    await cluster.submit(add);
+    await cluster.waitForConverged();
+    await cluster.crash('n3', { restart: false });
+    const value = 'x'.repeat(1000);
 
-  for (let at = 0; at < 200; at += 1) await cluster.submit({ kind: 'echo', value });
-  await cluster.submit(add);
-  const { nodes } = cluster.status();
-  const [lagging] = nodes.filter(({ id }) => id === 'n3').map(({ lastApplied }) => lastApplied);
-  for (const { id, firstLogIndex } of nodes) {
-    if (id !== 'n3') t.true(firstLogIndex > (lagging ?? 0) + 1, id);
-  }
-  await cluster.restart('n3');
-  await cluster.waitForConverged();
+    for (let at = 0; at < 200; at += 1) await cluster.submit({ kind: 'echo', value });
+    await cluster.submit(add);
+    const { nodes } = cluster.status();
+    const [lagging] = nodes.filter(({ id }) => id === 'n3').map(({ lastApplied }) => lastApplied);
+    for (const { id, firstLogIndex } of nodes) {
+      if (id !== 'n3') t.true(firstLogIndex > (lagging ?? 0) + 1, id);
+    }
+    await cluster.restart('n3');
+    await cluster.waitForConverged();
 
-  const state = { total: 2, entries: 2 };
-  t.deepEqual(await cluster.query('state', { node: 'n3', consistency: 'stale' }), state);
-  // The sessions and their results came with it: the replicas have one digest.
-  t.like((await cluster.submit(add, { node: 'n3' })).result, { total: 3 });
-  await cluster.waitForConverged();
-});
+    const state = { total: 2, entries: 2 };
+    t.deepEqual(await cluster.query('state', { node: 'n3', consistency: 'stale' }), state);
+    // The sessions and their results came with it: the replicas have one digest.
+    t.like((await cluster.submit(add, { node: 'n3' })).result, { total: 3 });
+    await cluster.waitForConverged();
+  },
+);
 
-soak('a node that comes back to a module that was spoilt says so, and stays down', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
-  const module = join(directory, 'machine.mjs');
-  writeFileSync(module, decodeURIComponent(counter('').href.replace(/^[^,]*,/, '')));
-  await using cluster = await createCluster({ ...ledger, stateMachine: pathToFileURL(module) });
-  t.is((await cluster.submit(0)).result, 1);
+soak(
+  'a node that restarts after its module was broken stays down with RAFT_MACHINE_FAILED',
+  async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
+    t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+    const module = join(directory, 'machine.mjs');
+    writeFileSync(module, decodeURIComponent(counter('').href.replace(/^[^,]*,/, '')));
+    await using cluster = await createCluster({ ...ledger, stateMachine: pathToFileURL(module) });
+    t.is((await cluster.submit(0)).result, 1);
 
-  writeFileSync(module, 'export const createStateMachine = 0;');
-  const error = await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_MACHINE_FAILED' });
+    writeFileSync(module, 'export const createStateMachine = 0;');
+    const error = await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_MACHINE_FAILED' });
 
-  t.regex(error?.message ?? '', /must export a function createStateMachine/);
-  const n2 = cluster.status().nodes.find(({ id }) => id === 'n2');
-  t.like(n2, { state: 'down', failure: { code: 'RAFT_MACHINE_FAILED' } });
-  t.is((await cluster.submit(0)).result, 2);
-});
+    t.regex(error?.message ?? '', /must export a function createStateMachine/);
+    const n2 = cluster.status().nodes.find(({ id }) => id === 'n2');
+    t.like(n2, { state: 'down', failure: { code: 'RAFT_MACHINE_FAILED' } });
+    t.is((await cluster.submit(0)).result, 2);
+  },
+);
 
 const counter = (name: string): URL =>
   moduleOf(`export function createStateMachine() {
@@ -164,31 +176,34 @@ const counter = (name: string): URL =>
     return { ${name} version: 1, apply: () => ++sum, query: () => sum, snapshot() {}, restore() {} };
   }`);
 
-soak('a directory belongs to one machine, before there is a snapshot too', async (t) => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
-  t.teardown(() => rmSync(dataDir, { recursive: true, force: true }));
-  const open = (name: string): Promise<Cluster> =>
-    createCluster({ ...ledger, size: 1, dataDir, stateMachine: counter(name) });
-  const wrong = 'RAFT_WRONG_MACHINE rejected';
-  for (const name of ['', "name: 'counter 1',"]) {
-    await using cluster = await open(name);
-    await cluster.submit(add);
-  }
+soak(
+  'a directory rejects a state machine with another name, even before its first snapshot',
+  async (t) => {
+    const dataDir = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
+    t.teardown(() => rmSync(dataDir, { recursive: true, force: true }));
+    const open = (name: string): Promise<Cluster> =>
+      createCluster({ ...ledger, size: 1, dataDir, stateMachine: counter(name) });
+    const wrong = 'RAFT_WRONG_MACHINE rejected';
+    for (const name of ['', "name: 'counter 1',"]) {
+      await using cluster = await open(name);
+      await cluster.submit(add);
+    }
 
-  await t.throwsAsync(createCluster({ size: 1, dataDir }), {
-    message: /a 'stateMachine' whose name is 'counter 1', but this cluster has no such/,
-  });
-  t.is(await failure(createCluster({ size: 1, dataDir })), wrong);
-  t.is(await failure(open("name: 'counter 2',")), wrong);
-  t.is(await failure(open('')), wrong);
+    await t.throwsAsync(createCluster({ size: 1, dataDir }), {
+      message: /a 'stateMachine' whose name is 'counter 1', but this cluster has no such/,
+    });
+    t.is(await failure(createCluster({ size: 1, dataDir })), wrong);
+    t.is(await failure(open("name: 'counter 2',")), wrong);
+    t.is(await failure(open('')), wrong);
 
-  await using cluster = await open("name: 'counter 1',");
-  t.is(await cluster.query('sum'), 2);
-});
+    await using cluster = await open("name: 'counter 1',");
+    t.is(await cluster.query('sum'), 2);
+  },
+);
 
 const badModules: readonly (readonly [string, URL, RegExp])[] = [
   [
-    'is not there',
+    'does not exist',
     new URL('../fixtures/nothing.js', import.meta.url),
     /^Cannot load .*: .*nothing/,
   ],
@@ -201,29 +216,32 @@ const badModules: readonly (readonly [string, URL, RegExp])[] = [
     /threw an error: broken/,
   ],
   [
-    'makes no machine',
+    'returns an incomplete state machine',
     moduleOf('export const createStateMachine = () => ({ apply() {}, query() {}, restore() {} })'),
     /lacks the required method snapshot/,
   ],
-  ['makes one with a name that is none', counter("name: '',"), /non-empty string, but it is ''/],
+  ['gives its state machine an empty name', counter("name: '',"), /non-empty string, but it is ''/],
 ];
 
 for (const [what, stateMachine, message] of badModules) {
-  soak(`a module that ${what} is one clear error, and nothing is left behind`, async (t) => {
-    const error = await t.throwsAsync(createCluster({ ...ledger, size: 1, stateMachine }), {
-      message,
-    });
+  soak(
+    `a module that ${what} fails the start with RAFT_MACHINE_FAILED, and leaves no thread behind`,
+    async (t) => {
+      const error = await t.throwsAsync(createCluster({ ...ledger, size: 1, stateMachine }), {
+        message,
+      });
 
-    t.is((error as RaftError).code, 'RAFT_MACHINE_FAILED');
-    t.deepEqual(
-      process.getActiveResourcesInfo().filter((kind) => /Worker|MessagePort/.test(kind)),
-      [],
-    );
-  });
+      t.is((error as RaftError).code, 'RAFT_MACHINE_FAILED');
+      t.deepEqual(
+        process.getActiveResourcesInfo().filter((kind) => /Worker|MessagePort/.test(kind)),
+        [],
+      );
+    },
+  );
 }
 
 test.serial(
-  'what a machine throws fails its own call, and all nodes go on alike @slow',
+  'an error in a state machine fails only that call, and all nodes keep the same state @slow',
   async (t) => {
     await using cluster = await createCluster(ledger);
 
@@ -255,22 +273,25 @@ test.serial(
 );
 
 for (const entryBytesMax of [4096, 2 ** 20]) {
-  soak(`the largest results all arrive, with entries of ${entryBytesMax}`, async (t) => {
-    await using cluster = await createCluster({ ...ledger, entryBytesMax });
-    const count = Math.min(2 * commandsMaxOf(entryBytesMax), 600);
-    const bytes = resultBytesMax - 1; // and one for the form of the value
-    const [, follower = 'n1'] = [...cluster.nodes].sort((a) => (a === cluster.leaderId ? -1 : 1));
+  soak(
+    `a burst of maximum-size results is delivered in full (entryBytesMax: ${entryBytesMax})`,
+    async (t) => {
+      await using cluster = await createCluster({ ...ledger, entryBytesMax });
+      const count = Math.min(2 * commandsMaxOf(entryBytesMax), 600);
+      const bytes = resultBytesMax - 1; // and one for the form of the value
+      const [, follower = 'n1'] = [...cluster.nodes].sort((a) => (a === cluster.leaderId ? -1 : 1));
 
-    const calls = Array.from({ length: count }, (_, at) =>
-      cluster.submit({ kind: 'fill', bytes }, at % 2 === 0 ? {} : { node: follower }),
-    );
+      const calls = Array.from({ length: count }, (_, at) =>
+        cluster.submit({ kind: 'fill', bytes }, at % 2 === 0 ? {} : { node: follower }),
+      );
 
-    const results = await Promise.all(calls);
-    for (const { result } of results) t.is((result as Uint8Array).length, bytes);
-  });
+      const results = await Promise.all(calls);
+      for (const { result } of results) t.is((result as Uint8Array).length, bytes);
+    },
+  );
 }
 
-soak('a query result may be longer than a frame, but no longer than 16 MiB', async (t) => {
+soak('a query result can be 3 MiB long, but not more than 16 MiB', async (t) => {
   await using cluster = await createCluster({ ...ledger, size: 1 });
 
   t.is(((await cluster.query(3 * 2 ** 20)) as Uint8Array).length, 3 * 2 ** 20);
@@ -280,7 +301,7 @@ soak('a query result may be longer than a frame, but no longer than 16 MiB', asy
   });
 });
 
-soak('a node whose machine gives no snapshot stops and says why', async (t) => {
+soak('a node whose state machine throws in snapshot() stops, and reports the error', async (t) => {
   await using cluster = await createCluster({
     ...ledger,
     size: 1,

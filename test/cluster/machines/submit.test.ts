@@ -1,4 +1,7 @@
-/** Commands with idempotency keys, with long results, and with errors. */
+/**
+ * Tests `submit()` with idempotency keys (`once`), large results and errors. A keyed command is one
+ * with an idempotency key, and its record is the stored result that a retry receives.
+ */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -29,7 +32,7 @@ test('keyed commands keep their order, and each state machine has its own keys',
   t.is(await cluster.count(onceRange), 4);
 });
 
-test('another command under a used key is refused, unless the fingerprints match', async (t) => {
+test('reusing a key for a different command is rejected, unless their fingerprints match', async (t) => {
   await using cluster = await open();
   const once = { key: 'described', fingerprint: 'order' };
   await cluster.submit(1, { once: 'bare' });
@@ -44,7 +47,7 @@ test('another command under a used key is refused, unless the fingerprints match
   t.is(await cluster.query(), 2);
 });
 
-test('the key of a command lasts for its ttlMs, or else as long as a session @slow', async (t) => {
+test("a command's record lasts for its ttlMs, or else for sessionTtlMs but at least a day @slow", async (t) => {
   const dayMs = 86_400_000;
   for (const [sessionTtlMs, ttlMs, days] of [
     [dayMs, 3 * dayMs, 3],
@@ -62,7 +65,7 @@ test('the key of a command lasts for its ttlMs, or else as long as a session @sl
 });
 
 for (const codec of ['balsa', 'json', 'bytes']) {
-  test(`the longest result is recorded, for old clients and in backups too (${codec}) @slow`, async (t) => {
+  test(`a maximum-size result is recorded, works with 0.5.0-style keys, and survives a backup (${codec}) @slow`, async (t) => {
     const file = join(directoryOf(t), 'export.balsa');
     await using cluster = await open({ codec });
     const chars = cluster.options.valueBytesMax - 1;
@@ -81,7 +84,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
   });
 }
 
-test('a result of 8 MiB reaches its repeat, although a session keeps only 4 @slow', async (t) => {
+test('a retry receives a recorded 8 MiB result, although a session caches only 4 MiB @slow', async (t) => {
   await using cluster = await open({
     codec: 'json',
     entryBytesMax: 2 ** 24,
@@ -93,7 +96,7 @@ test('a result of 8 MiB reaches its repeat, although a session keeps only 4 @slo
   t.deepEqual(results.map(numberOf), [1, 1, 1]);
 });
 
-test('a lost result uses its key up, and so does an error of apply @slow', async (t) => {
+test('an error from apply() or an oversized result is recorded, so a retry does not run the command again @slow', async (t) => {
   await using cluster = await open({ valueBytesMax: 64 });
   await t.throwsAsync(cluster.submit('no', { once: 'new' }));
   await t.throwsAsync(cluster.submit('no', asOldClient('old')));
@@ -144,7 +147,7 @@ test('when records fill their space and the store, new keyed commands fail but r
   t.is(numberOf(await cluster.submit(0, { once: 'more' })), fitting + 1);
 });
 
-test('keyed commands take no space from keys, and a full store accepts short ones @slow', async (t) => {
+test('records of keyed commands take no space from keys, and a full store accepts small keyed commands @slow', async (t) => {
   await using cluster = await open({ storeBytesMax: 2 ** 16 });
   await cluster.set('a', 'x'.repeat(65_000));
 
@@ -213,7 +216,7 @@ test('with a full disk, a short keyed command is accepted and its retry gets a r
   t.deepEqual(results.map(numberOf), [1, 2]);
 });
 
-test('long results and causes reach a guest of a shared store, through any node @slow', async (t) => {
+test('large results and error causes reach a client process of a shared store, through any node @slow', async (t) => {
   const options = { ...usual, size: 3, threads: 1, dataDir: directoryOf(t), shared: true };
   await using _host = await openStore(options);
   await using guest = await openStore(options);
@@ -241,7 +244,7 @@ test('long results and causes reach a guest of a shared store, through any node 
   }
 });
 
-test('a new leader gives the long results and the cause that the old one could not @slow', async (t) => {
+test('after a failover, the new leader delivers the large results and the error cause that the old one could not @slow', async (t) => {
   await simulateEach({ seeds: [1], stateMachine, retry: true, faults: 'none' }, async (sim) => {
     await sim.run('a', (store) => store.set('begins', 1));
     const { leaderId } = sim.cluster.status();

@@ -1,9 +1,12 @@
-/** A state machine's factory and methods must be synchronous, and its module need not be. */
+/**
+ * Tests that a state machine's factory and methods must be synchronous, although its module may use
+ * top-level await.
+ */
 import test from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 
-/** A sum whose methods can be replaced. */
+/** Returns a module for a summing state machine, whose methods or factory can be replaced. */
 function sumWith(methods = '', factory = 'create'): URL {
   const source = `const zero = await Promise.resolve(0);
     const late = () => Promise.reject(new Error('late'));

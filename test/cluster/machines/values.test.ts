@@ -1,10 +1,10 @@
-/** The values that a custom state machine receives and returns. */
+/** Tests which values a custom state machine can receive and return. */
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 
 const stateMachine = new URL('./fixtures/mirror-machine.js', import.meta.url);
 
-test('commands, queries and results keep their Buffers, and reject a toJSON', async (t) => {
+test('Buffers survive in commands, queries and results, while objects with toJSON are rejected', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, stateMachine });
   const value = { file: Buffer.from('hi'), plain: Uint8Array.of(1) };
   const row = Object.defineProperty({ hash: 'SECRET' }, 'toJSON', { value: () => ({}) });

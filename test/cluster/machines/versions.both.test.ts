@@ -1,4 +1,7 @@
-/** The commands of a custom machine are never replayed by another version in silence. */
+/**
+ * Tests a state machine's `version` and `replays`: one version's commands are never silently
+ * replayed by another version.
+ */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +24,7 @@ async function killed(dataDir: string, query: string): Promise<void> {
 }
 
 test.serial(
-  'after a close the next version restores the state, also on a new node @slow',
+  'after a clean close, the next version restores the state from a snapshot, also on a new node @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     {
@@ -72,33 +75,39 @@ test.serial(
   },
 );
 
-test.serial('a first version warns of older commands that have no receipts @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  await killed(dataDir, '');
-  for (const id of ['n1', 'n2', 'n3']) rmSync(join(dataDir, id, 'machines.receipts'));
-  const warned = once(process, 'warning');
+test.serial(
+  'a state machine that gains its first version warns when it replays commands that it cannot verify @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await killed(dataDir, '');
+    for (const id of ['n1', 'n2', 'n3']) rmSync(join(dataDir, id, 'machines.receipts'));
+    const warned = once(process, 'warning');
 
-  await using cluster = await open(dataDir, 'version=2');
+    await using cluster = await open(dataDir, 'version=2');
 
-  t.is(await cluster.query('sum'), 5);
-  t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
-});
+    t.is(await cluster.query('sum'), 5);
+    t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
+  },
+);
 
-soak('a node that has missed the close of the old version can be replaced', async (t) => {
-  const dataDir = directoryOf(t);
-  {
-    await using first = await open(dataDir, 'version=1');
-    await first.submit(5);
-    await first.waitForConverged();
-    await first.crash('n3', { restart: false });
-  }
+soak(
+  'a node that was down when the old version closed fails to start, and can be replaced',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    {
+      await using first = await open(dataDir, 'version=1');
+      await first.submit(5);
+      await first.waitForConverged();
+      await first.crash('n3', { restart: false });
+    }
 
-  await using second = await open(dataDir, 'version=2');
-  t.is(second.status().nodes[2].failure?.code, 'RAFT_WRONG_MACHINE');
-  await second.replaceNode('n3');
+    await using second = await open(dataDir, 'version=2');
+    t.is(second.status().nodes[2].failure?.code, 'RAFT_WRONG_MACHINE');
+    await second.replaceNode('n3');
 
-  t.is(await second.query('sum', { node: 'n4' }), 5);
-});
+    t.is(await second.query('sum', { node: 'n4' }), 5);
+  },
+);
 
 test.serial('an export tells the next state machine version which version wrote it', async (t) => {
   const file = join(directoryOf(t), 'export');

@@ -1,4 +1,4 @@
-/** Nodes come and go while the cluster serves. */
+/** Tests adding, promoting, removing and replacing nodes while the cluster is serving requests. */
 import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
 import { trials } from '../../support/seeds.js';
 import { soak, test } from '../../support/soak.js';
@@ -10,7 +10,7 @@ function membersOf(cluster: Cluster): string[] {
   return cluster.status().nodes.map(({ id, isLearner }) => (isLearner ? `${id}?` : id));
 }
 
-/** Increments a key until the result is called, which resolves to how often. */
+/** Increments a key until the returned function is called, which resolves to the count. */
 function count(cluster: Cluster): () => Promise<number> {
   let isOver = false;
   const counting = (async () => {
@@ -53,29 +53,32 @@ for (const [mode, threads, register] of [
   );
 }
 
-test.serial('a learner gets the log, has no vote, and votes after its promotion', async (t) => {
-  await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
-  await cluster.set('k', 1);
+test.serial(
+  'a learner receives the log without counting toward the quorum, and can lead after its promotion',
+  async (t) => {
+    await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
+    await cluster.set('k', 1);
 
-  await cluster.addNode('reader', { learner: true });
+    await cluster.addNode('reader', { learner: true });
 
-  t.deepEqual(membersOf(cluster), ['n1', 'reader?']);
-  t.is(await cluster.get('k', { node: 'reader' }), 1);
-  t.like(await cluster.metrics(), { voters: 1, learners: 1 });
-  t.regex(await cluster.prometheus(), /^balsa_node_is_learner\{node="reader"\} 1$/m);
-  t.regex(`${cluster}`, /reader: learner/);
-  await t.throwsAsync(cluster.transferLeadership('reader'), { code: 'RAFT_INVALID_OPTION' });
-  await cluster.crash('reader', { restart: false });
-  await cluster.set('k', 2);
-  await t.throwsAsync(cluster.promoteNode('reader'), { code: 'RAFT_NODE_DOWN' });
-  await cluster.restart('reader');
+    t.deepEqual(membersOf(cluster), ['n1', 'reader?']);
+    t.is(await cluster.get('k', { node: 'reader' }), 1);
+    t.like(await cluster.metrics(), { voters: 1, learners: 1 });
+    t.regex(await cluster.prometheus(), /^balsa_node_is_learner\{node="reader"\} 1$/m);
+    t.regex(`${cluster}`, /reader: learner/);
+    await t.throwsAsync(cluster.transferLeadership('reader'), { code: 'RAFT_INVALID_OPTION' });
+    await cluster.crash('reader', { restart: false });
+    await cluster.set('k', 2);
+    await t.throwsAsync(cluster.promoteNode('reader'), { code: 'RAFT_NODE_DOWN' });
+    await cluster.restart('reader');
 
-  await cluster.promoteNode('reader');
+    await cluster.promoteNode('reader');
 
-  t.deepEqual(membersOf(cluster), ['n1', 'reader']);
-  await cluster.transferLeadership('reader');
-  t.is(await cluster.get('k'), 2);
-});
+    t.deepEqual(membersOf(cluster), ['n1', 'reader']);
+    await cluster.transferLeadership('reader');
+    t.is(await cluster.get('k'), 2);
+  },
+);
 
 test.serial('addNode() takes its options without a name', async (t) => {
   await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
@@ -87,7 +90,7 @@ test.serial('addNode() takes its options without a name', async (t) => {
   t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n4'], learners: ['n2', 'n3'] });
 });
 
-soak('a new node gets its vote only when it has applied the log, too', async (t) => {
+soak('a new node is promoted to voter only after it has applied the log', async (t) => {
   await using cluster = await createCluster({ ...patient, size: 1 });
   const pairs = Array.from({ length: 1_000 }, (_, key) => [`k${key}`, key] as const);
   for (let count = 0; count < 100; count += 1) await cluster.setMany(pairs);
@@ -125,51 +128,60 @@ test.serial('events report each step of a replacement', async (t) => {
   ]);
 });
 
-test.serial('resize grows in one change, and removes a node that is down first', async (t) => {
-  await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
-  await cluster.set('k', 1);
+test.serial(
+  'resize() adds several nodes in one call, and removes a node that is down first',
+  async (t) => {
+    await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
+    await cluster.set('k', 1);
 
-  t.deepEqual(await cluster.resize(5), ['n1', 'n2', 'n3', 'n4', 'n5']);
-  t.deepEqual(await cluster.resize(5), ['n1', 'n2', 'n3', 'n4', 'n5']);
-  await cluster.crash('n2', { restart: false });
+    t.deepEqual(await cluster.resize(5), ['n1', 'n2', 'n3', 'n4', 'n5']);
+    t.deepEqual(await cluster.resize(5), ['n1', 'n2', 'n3', 'n4', 'n5']);
+    await cluster.crash('n2', { restart: false });
 
-  t.deepEqual(await cluster.resize(4), ['n1', 'n3', 'n4', 'n5']);
-  t.is((await cluster.resize(1)).length, 1);
-  t.is(await cluster.increment('k'), 2);
-});
+    t.deepEqual(await cluster.resize(4), ['n1', 'n3', 'n4', 'n5']);
+    t.is((await cluster.resize(1)).length, 1);
+    t.is(await cluster.increment('k'), 2);
+  },
+);
 
-test.serial('the members survive two snapshots and a crash of all nodes @slow', async (t) => {
-  const short = { entryBytesMax: 4_096, logBytesMax: 2 ** 17, checkpointBytes: 4_096 };
-  await using cluster = await createCluster({ ...patient, ...short, threads: 0 });
-  await cluster.replaceNode('n1');
-  await cluster.addNode('reader', { learner: true });
-  const changedAt = Math.max(...cluster.status().nodes.map(({ lastLogIndex }) => lastLogIndex));
-  const isTrimmed = () => cluster.status().nodes.every((node) => node.firstLogIndex > changedAt);
-  for (let at = 0; !isTrimmed(); at += 1) await cluster.set(`k${at % 200}`, 'x'.repeat(1_000));
+test.serial(
+  'membership changes survive log compaction and a crash of all nodes @slow',
+  async (t) => {
+    const short = { entryBytesMax: 4_096, logBytesMax: 2 ** 17, checkpointBytes: 4_096 };
+    await using cluster = await createCluster({ ...patient, ...short, threads: 0 });
+    await cluster.replaceNode('n1');
+    await cluster.addNode('reader', { learner: true });
+    const changedAt = Math.max(...cluster.status().nodes.map(({ lastLogIndex }) => lastLogIndex));
+    const isTrimmed = () => cluster.status().nodes.every((node) => node.firstLogIndex > changedAt);
+    for (let at = 0; !isTrimmed(); at += 1) await cluster.set(`k${at % 200}`, 'x'.repeat(1_000));
 
-  await cluster.crash('all');
-  await cluster.waitForConverged({ timeoutMs: 60_000 });
-  await cluster.crash('n2', { restart: false });
+    await cluster.crash('all');
+    await cluster.waitForConverged({ timeoutMs: 60_000 });
+    await cluster.crash('n2', { restart: false });
 
-  // The founders n1 to n3 would have no majority now.
-  await cluster.set('k', 1);
-  t.is(await cluster.replaceNode('n2'), 'n5');
-  await cluster.waitForConverged({ timeoutMs: 60_000 });
-  t.deepEqual(membersOf(cluster), ['n3', 'n4', 'reader?', 'n5']);
-});
+    // The initial members n1 to n3 would have no majority now.
+    await cluster.set('k', 1);
+    t.is(await cluster.replaceNode('n2'), 'n5');
+    await cluster.waitForConverged({ timeoutMs: 60_000 });
+    t.deepEqual(membersOf(cluster), ['n3', 'n4', 'reader?', 'n5']);
+  },
+);
 
-test.serial('a new node counts its own starts, also with the actor of a client', async (t) => {
-  await using cluster = await createCluster({ threads: 0 });
-  await cluster.replaceNode('n1');
-  await cluster.replaceNode('n2');
-  await cluster.replaceNode('n3');
+test.serial(
+  'a new node starts at incarnation 1 even if it reuses an actor id, and is not counted as a restart',
+  async (t) => {
+    await using cluster = await createCluster({ threads: 0 });
+    await cluster.replaceNode('n1');
+    await cluster.replaceNode('n2');
+    await cluster.replaceNode('n3');
 
-  t.deepEqual(
-    cluster.status().nodes.map(({ incarnation }) => incarnation),
-    [1, 1, 1],
-  );
-  t.is((await cluster.metrics()).restarts, 0);
-});
+    t.deepEqual(
+      cluster.status().nodes.map(({ incarnation }) => incarnation),
+      [1, 1, 1],
+    );
+    t.is((await cluster.metrics()).restarts, 0);
+  },
+);
 
 test.serial('a node that is isolated stays cut off from a new node', async (t) => {
   await using cluster = await createCluster({ ...patient, threads: 0 });
@@ -188,19 +200,22 @@ test.serial('a node that is isolated stays cut off from a new node', async (t) =
 
 const rounds = trials(40, 200);
 
-soak(`${rounds} replacements of the leader leave three nodes, and every write`, async (t) => {
-  await using cluster = await createCluster({ ...patient, threads: 0 });
-  const stop = count(cluster);
+soak(
+  `after ${rounds} replacements of the leader, the cluster has three nodes and every write`,
+  async (t) => {
+    await using cluster = await createCluster({ ...patient, threads: 0 });
+    const stop = count(cluster);
 
-  for (let round = 0; round < rounds; round += 1) await cluster.replaceNode('leader');
+    for (let round = 0; round < rounds; round += 1) await cluster.replaceNode('leader');
 
-  const done = await stop();
-  t.is(await cluster.get('count'), done);
-  t.is(cluster.nodes.length, 3);
-  t.true(cluster.nodes.includes(`n${rounds + 3}`));
-});
+    const done = await stop();
+    t.is(await cluster.get('count'), done);
+    t.is(cluster.nodes.length, 3);
+    t.true(cluster.nodes.includes(`n${rounds + 3}`));
+  },
+);
 
-soak('a full store is changed, and its new node has all of it', async (t) => {
+soak('a node of a full store can be replaced, and the new node receives every key', async (t) => {
   await using cluster = await createCluster({ ...patient, storeBytesMax: 2 ** 20 });
   await t.throwsAsync(
     async () => {

@@ -1,6 +1,6 @@
 /**
- * Changes of members on a live cluster, in the situations where other libraries had their bugs.
- * A test that counts terms has no election timeout, so each new term is caused by what it does.
+ * Tests membership changes on a real cluster in situations where other Raft libraries had bugs.
+ * Tests that compare terms run without an election timeout, so only the test can cause a new term.
  */
 import type { ExecutionContext } from 'ava';
 import type { Cluster, Fault } from '../../../src/index.js';
@@ -83,83 +83,92 @@ function cutOffAtStart(cluster: Cluster, name: string): Promise<Fault> {
   });
 }
 
-test.serial('three nodes grow to five and shrink again, and lose no write @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  const reign = reignOf(cluster);
-  const initialMembers = followersOf(cluster);
-  using writer = new Writer(cluster);
-  await writer.more(100);
-
-  const added = [await cluster.addNode(), await cluster.addNode()];
-  await writer.more();
-  t.is(cluster.status().configuration.voters.length, 5);
-  await cluster.removeNode(initialMembers);
-  await writer.more();
-
-  await writer.end(t);
-  t.deepEqual(cluster.nodes.toSorted(), [reign.leaderId, ...added]);
-  t.deepEqual(reignOf(cluster), reign);
-});
-
-soak('the leader of five is removed under load, and another node leads', async (t) => {
-  const electionTimeout = { minMs: 2_000, maxMs: 4_000 };
-  await using cluster = await steadyCluster({ size: 5, electionTimeout });
-  using writer = new Writer(cluster);
-  await writer.more(100);
-
-  const [removed = ''] = await cluster.removeNode('leader');
-  await writer.more();
-
-  await writer.end(t);
-  t.not(await cluster.waitForLeader(limit), removed);
-  t.is(cluster.nodes.length, 4);
-  t.deepEqual(cluster.status().configuration.voters.toSorted(), cluster.nodes.toSorted());
-});
-
-for (const isFollowed of [false, true]) {
-  const where = isFollowed ? ', even if a new node has its place' : '';
-  soak(`the late messages of a removed node move no term${where}`, async (t) => {
-    await using cluster = await steadyCluster({ size: 5 });
+test.serial(
+  'growing from three nodes to five and back loses no write, and keeps the leader and term @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
     const reign = reignOf(cluster);
-    const [removed = ''] = followersOf(cluster);
+    const initialMembers = followersOf(cluster);
     using writer = new Writer(cluster);
-    const cut = cluster.isolate([removed], { mode: 'hold' });
-    await writer.more();
-    // It campaigns in a higher term, and gives that term in each answer to the leader.
-    const fields = { term: reign.currentTerm, prevLogIndex: 0 };
-    for (const [type, answer] of [
-      ['timeoutNow', 'requestVote'],
-      ['appendEntries', 'appendEntriesResponse'],
-      ['requestVote', 'requestVoteResponse'],
-      ['installSnapshot', 'installSnapshotResponse'],
-    ] as const) {
-      const answers = (): number =>
-        cluster.held().filter(({ source, record }) => {
-          const isHigher = Number(record.fields['term']) > reign.currentTerm;
-          return source === removed && record.type === answer && isHigher;
-        }).length;
-      const before = answers();
-      t.true(cluster.inject({ type, source: reign.leaderId, destination: removed, fields }));
-      await until(() => answers() > before);
-    }
+    await writer.more(100);
 
-    await cluster.removeNode([removed]);
-    if (isFollowed) await cluster.addNode();
-    cut.release();
+    const added = [await cluster.addNode(), await cluster.addNode()];
+    await writer.more();
+    t.is(cluster.status().configuration.voters.length, 5);
+    await cluster.removeNode(initialMembers);
     await writer.more();
 
     await writer.end(t);
+    t.deepEqual(cluster.nodes.toSorted(), [reign.leaderId, ...added]);
     t.deepEqual(reignOf(cluster), reign);
-    const unknown = { code: 'RAFT_UNKNOWN_NODE' };
-    await t.throwsAsync(cluster.restart([removed]), unknown);
-    await t.throwsAsync(cluster.get('w0', { node: removed }), unknown);
-    await t.throwsAsync(cluster.addNode(removed), { code: 'RAFT_INVALID_OPTION' });
-    const vote = { type: 'requestVote', fields: { term: 99 }, destination: reign.leaderId };
-    t.throws(() => cluster.inject({ ...vote, source: removed }), unknown);
-  });
+  },
+);
+
+soak(
+  'removing the leader of five nodes under load elects another leader and loses no write',
+  async (t) => {
+    const electionTimeout = { minMs: 2_000, maxMs: 4_000 };
+    await using cluster = await steadyCluster({ size: 5, electionTimeout });
+    using writer = new Writer(cluster);
+    await writer.more(100);
+
+    const [removed = ''] = await cluster.removeNode('leader');
+    await writer.more();
+
+    await writer.end(t);
+    t.not(await cluster.waitForLeader(limit), removed);
+    t.is(cluster.nodes.length, 4);
+    t.deepEqual(cluster.status().configuration.voters.toSorted(), cluster.nodes.toSorted());
+  },
+);
+
+for (const isFollowed of [false, true]) {
+  const where = isFollowed ? ', even if a new node reuses its slot' : '';
+  soak(
+    `delayed messages from a removed node do not change the term or the leader${where}`,
+    async (t) => {
+      await using cluster = await steadyCluster({ size: 5 });
+      const reign = reignOf(cluster);
+      const [removed = ''] = followersOf(cluster);
+      using writer = new Writer(cluster);
+      const cut = cluster.isolate([removed], { mode: 'hold' });
+      await writer.more();
+      // Make the node campaign in a higher term, and send that term in each response to the leader.
+      const fields = { term: reign.currentTerm, prevLogIndex: 0 };
+      for (const [type, answer] of [
+        ['timeoutNow', 'requestVote'],
+        ['appendEntries', 'appendEntriesResponse'],
+        ['requestVote', 'requestVoteResponse'],
+        ['installSnapshot', 'installSnapshotResponse'],
+      ] as const) {
+        const answers = (): number =>
+          cluster.held().filter(({ source, record }) => {
+            const isHigher = Number(record.fields['term']) > reign.currentTerm;
+            return source === removed && record.type === answer && isHigher;
+          }).length;
+        const before = answers();
+        t.true(cluster.inject({ type, source: reign.leaderId, destination: removed, fields }));
+        await until(() => answers() > before);
+      }
+
+      await cluster.removeNode([removed]);
+      if (isFollowed) await cluster.addNode();
+      cut.release();
+      await writer.more();
+
+      await writer.end(t);
+      t.deepEqual(reignOf(cluster), reign);
+      const unknown = { code: 'RAFT_UNKNOWN_NODE' };
+      await t.throwsAsync(cluster.restart([removed]), unknown);
+      await t.throwsAsync(cluster.get('w0', { node: removed }), unknown);
+      await t.throwsAsync(cluster.addNode(removed), { code: 'RAFT_INVALID_OPTION' });
+      const vote = { type: 'requestVote', fields: { term: 99 }, destination: reign.leaderId };
+      t.throws(() => cluster.inject({ ...vote, source: removed }), unknown);
+    },
+  );
 }
 
-soak('a newcomer with an empty log does not stop writes when a voter crashes', async (t) => {
+soak('a new node that has not caught up does not block writes when a voter crashes', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   await Promise.all(Array.from({ length: 2_000 }, (_, key) => cluster.set(`old${key}`, key)));
   const [victim = ''] = followersOf(cluster);

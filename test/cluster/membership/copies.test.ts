@@ -1,4 +1,7 @@
-/** A change removes a copy only if those that stay can be read and written. */
+/**
+ * Tests that a membership change removes a node's copy of the data only if the remaining nodes'
+ * files can be read and written.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -35,7 +38,7 @@ async function markerAfterReopening(cluster: Cluster, dataDir: string): Promise<
 }
 
 test.serial(
-  'resize keeps a sound node, and not the leader whose log is damaged @slow',
+  'resize() keeps a healthy node instead of a leader whose log is corrupt @slow',
   async (t) => {
     const { cluster, dataDir } = await filledCluster(t);
     const leader = await cluster.waitForLeader();
@@ -47,7 +50,7 @@ test.serial(
   },
 );
 
-test.serial('resize drops the node whose directory is gone @slow', async (t) => {
+test.serial('resize() removes the node whose directory was deleted @slow', async (t) => {
   const { cluster, dataDir } = await filledCluster(t);
   const leader = await cluster.waitForLeader();
   const lost = cluster.nodes.find((id) => id !== leader) ?? '';
@@ -59,7 +62,7 @@ test.serial('resize drops the node whose directory is gone @slow', async (t) => 
 });
 
 test.serial(
-  'a sound copy stays while a damaged one does, until that is replaced @slow',
+  'removing a healthy node is rejected until a corrupt one has been replaced @slow',
   async (t) => {
     const { cluster, dataDir } = await filledCluster(t, 4);
     flipBit(dataDir, 'n2');
@@ -73,18 +76,21 @@ test.serial(
   },
 );
 
-test.serial('if every copy is damaged, a new node gets the state from memory @slow', async (t) => {
-  const { cluster, dataDir } = await filledCluster(t, 2);
-  for (const id of ['n1', 'n2']) flipBit(dataDir, id);
+test.serial(
+  "if every node's log is corrupt, a new node can still get the state from memory @slow",
+  async (t) => {
+    const { cluster, dataDir } = await filledCluster(t, 2);
+    for (const id of ['n1', 'n2']) flipBit(dataDir, id);
 
-  await t.throwsAsync(cluster.replaceNode('n1'), { message: /add a node and then remove all/ });
-  await cluster.addNode();
-  await cluster.removeNode(['n1', 'n2']);
+    await t.throwsAsync(cluster.replaceNode('n1'), { message: /add a node and then remove all/ });
+    await cluster.addNode();
+    await cluster.removeNode(['n1', 'n2']);
 
-  t.is(await markerAfterReopening(cluster, dataDir), marker);
-});
+    t.is(await markerAfterReopening(cluster, dataDir), marker);
+  },
+);
 
-test.serial('a node whose disk takes no write does not count as a copy @slow', async (t) => {
+test.serial('resize() removes the node whose disk cannot be written @slow', async (t) => {
   const { cluster } = await filledCluster(t);
   const leader = await cluster.waitForLeader();
   const failing = cluster.nodes.find((id) => id !== leader) ?? '';

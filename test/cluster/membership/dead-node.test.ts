@@ -1,11 +1,13 @@
-/** What a node has published about itself must not affect the cluster after it has died. */
+/**
+ * Tests that the status which a node published stops affecting the cluster once the node has died.
+ */
 import test from 'ava';
 import { openClusters } from '../../../src/client/open-clusters.js';
 import { startParts } from '../../../src/cluster/opening.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { shortage } from '../../../src/replica/usage-monitor.js';
 
-test('a learner that dies with full memory does not make the leader reject writes', async (t) => {
+test('a learner that reported a memory shortage no longer blocks writes after it crashes', async (t) => {
   const options = resolveOptions({ size: 1, threads: 0, requestTimeoutMs: 60_000 });
   const { assembly, changes, client } = await startParts(options, 'private', { isListed: false });
   t.teardown(async () => {

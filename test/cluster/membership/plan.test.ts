@@ -1,4 +1,7 @@
-/** A refusal for lack of a majority names its true reason. */
+/**
+ * Tests `checkPlan()`, which rejects a membership change that would leave no majority and explains
+ * why, and the choice of names for new nodes.
+ */
 import test from 'ava';
 import { MemberList } from '../../../src/cluster/membership/member-list.js';
 import { checkPlan, emptyPlan } from '../../../src/cluster/membership/plan.js';
@@ -31,7 +34,7 @@ for (const [why, host] of Object.entries({
   });
 }
 
-test('no new node gets the name of a voter that has no node', (t) => {
+test('a new node cannot take the name of a voter whose data was not found', (t) => {
   const { list } = hostWith(running);
 
   t.is(list.nextName(), 'n7');

@@ -1,4 +1,7 @@
-/** A change that cannot be made says why, and what became of it. */
+/**
+ * Tests membership changes that are invalid, unsafe or interrupted: their error codes, and their
+ * outcome (`rejected` if nothing changed, otherwise `unknown`).
+ */
 import test from 'ava';
 import { type Cluster, connect, createCluster, RaftError } from '../../../src/index.js';
 
@@ -42,17 +45,20 @@ function shapeOf(cluster: Cluster): unknown {
   return { configuration, nodes: nodes.map(({ id }) => id) };
 }
 
-test.serial('each mistake is rejected with its code, and changes nothing', async (t) => {
-  await using cluster = await createCluster({ ...options, nodes: ['n1', 'n2', 'n3', 'gone'] });
-  await using _ = await connect(await cluster.port(), { id: 'shop' });
-  await cluster.removeNode('gone');
-  const before = shapeOf(cluster);
+test.serial(
+  'each invalid argument is rejected with the right error code, and changes nothing',
+  async (t) => {
+    await using cluster = await createCluster({ ...options, nodes: ['n1', 'n2', 'n3', 'gone'] });
+    await using _ = await connect(await cluster.port(), { id: 'shop' });
+    await cluster.removeNode('gone');
+    const before = shapeOf(cluster);
 
-  for (const [what, [code, call]] of Object.entries(mistakes)) {
-    t.deepEqual(await refusalOf(call(cluster)), [code, 'rejected'], what);
-    t.deepEqual(shapeOf(cluster), before, what);
-  }
-});
+    for (const [what, [code, call]] of Object.entries(mistakes)) {
+      t.deepEqual(await refusalOf(call(cluster)), [code, 'rejected'], what);
+      t.deepEqual(shapeOf(cluster), before, what);
+    }
+  },
+);
 
 test.serial('addNode() rejects options in both positions', async (t) => {
   await using cluster = await createCluster(options);
@@ -88,27 +94,33 @@ for (const [how, hurt] of [
   ['paused', (cluster: Cluster) => cluster.pause('n3')],
   ['cut off', (cluster: Cluster) => cluster.isolate('n3')],
 ] as const) {
-  test.serial(`while a node is ${how}, it can be removed and no other one can`, async (t) => {
-    await using cluster = await createCluster(options);
-    await hurt(cluster);
-    const before = shapeOf(cluster);
+  test.serial(
+    `while a node is ${how}, it can be removed, but removing another fails with RAFT_NO_QUORUM`,
+    async (t) => {
+      await using cluster = await createCluster(options);
+      await hurt(cluster);
+      const before = shapeOf(cluster);
 
-    t.deepEqual(await refusalOf(cluster.removeNode('n2')), ['RAFT_NO_QUORUM', 'rejected']);
-    t.deepEqual(shapeOf(cluster), before);
+      t.deepEqual(await refusalOf(cluster.removeNode('n2')), ['RAFT_NO_QUORUM', 'rejected']);
+      t.deepEqual(shapeOf(cluster), before);
 
-    t.deepEqual(await cluster.removeNode('n3'), ['n3']);
-    t.is(await cluster.increment('k'), 1);
-  });
+      t.deepEqual(await cluster.removeNode('n3'), ['n3']);
+      t.is(await cluster.increment('k'), 1);
+    },
+  );
 }
 
-test.serial('without a majority, nothing is changed', async (t) => {
-  await using cluster = await createCluster(options);
-  await cluster.crash(['n2', 'n3'], { restart: false });
+test.serial(
+  'without a majority, addNode() and removeNode() fail with RAFT_NO_QUORUM',
+  async (t) => {
+    await using cluster = await createCluster(options);
+    await cluster.crash(['n2', 'n3'], { restart: false });
 
-  for (const call of [() => cluster.addNode(), () => cluster.removeNode('leader')]) {
-    t.deepEqual(await refusalOf(call()), ['RAFT_NO_QUORUM', 'rejected']);
-  }
-});
+    for (const call of [() => cluster.addNode(), () => cluster.removeNode('leader')]) {
+      t.deepEqual(await refusalOf(call()), ['RAFT_NO_QUORUM', 'rejected']);
+    }
+  },
+);
 
 test.serial('a cluster has at most 9 voters and 16 nodes @slow', async (t) => {
   await using cluster = await createCluster({ ...options, size: 9 });
@@ -126,20 +138,23 @@ test.serial('a cluster has at most 9 voters and 16 nodes @slow', async (t) => {
   t.is(await cluster.get('k'), 1);
 });
 
-test.serial('a new node that never catches up is taken back, and its name is free', async (t) => {
-  await using cluster = await createCluster(options);
-  const before = shapeOf(cluster);
-  using cutting = cluster.on('node-added', ({ nodeId }) => void cluster.isolate(nodeId));
+test.serial(
+  'a new node that does not catch up in time is removed again, and its name can be reused',
+  async (t) => {
+    await using cluster = await createCluster(options);
+    const before = shapeOf(cluster);
+    using cutting = cluster.on('node-added', ({ nodeId }) => void cluster.isolate(nodeId));
 
-  const refusal = await refusalOf(cluster.addNode('late', { timeoutMs: 300 }));
+    const refusal = await refusalOf(cluster.addNode('late', { timeoutMs: 300 }));
 
-  t.deepEqual(refusal, ['RAFT_TIMEOUT', 'rejected']);
-  t.deepEqual(shapeOf(cluster), before);
-  t.is(await cluster.increment('k'), 1);
-  cutting[Symbol.dispose]();
-  cluster.heal();
-  t.is(await cluster.addNode('late'), 'late');
-});
+    t.deepEqual(refusal, ['RAFT_TIMEOUT', 'rejected']);
+    t.deepEqual(shapeOf(cluster), before);
+    t.is(await cluster.increment('k'), 1);
+    cutting[Symbol.dispose]();
+    cluster.heal();
+    t.is(await cluster.addNode('late'), 'late');
+  },
+);
 
 test.serial(
   'a signal aborts a change with its reason, and the new node is removed again',
@@ -157,7 +172,10 @@ test.serial(
   },
 );
 
-/** Ends the call in the joint phase, which cannot end while the network loses entries. */
+/**
+ * Aborts a removal in its joint phase, which cannot finish because configuration entries are
+ * dropped.
+ */
 async function stuckRemoval(cluster: Cluster): Promise<RaftError> {
   await cluster.set('k', 1);
   await cluster.waitForConverged({ timeoutMs: 60_000 });
@@ -179,7 +197,7 @@ test.serial(
     t.deepEqual(cluster.status().configuration.outgoing, ['n1', 'n2', 'n3']);
     cluster.heal();
 
-    // An election in between may have taken the change back.
+    // An election in between may have rolled the change back.
     const { done } = await error.settle();
     t.deepEqual(cluster.nodes, done ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
     t.deepEqual(cluster.status().configuration, { voters: [...cluster.nodes], learners: [] });
@@ -187,20 +205,23 @@ test.serial(
   },
 );
 
-test.serial('a change that its leader never passed on is taken back', async (t) => {
-  await using cluster = await createCluster({ ...options, size: 4 });
-  await cluster.crash('n3', { restart: false });
-  const error = await stuckRemoval(cluster);
-  const leaders = cluster.status().nodes.filter(({ state }) => state === 'running');
-  const longest = leaders.toSorted((a, b) => b.lastLogIndex - a.lastLogIndex)[0]?.id ?? '';
+test.serial(
+  'a change that the leader never replicated is rolled back after that leader crashes',
+  async (t) => {
+    await using cluster = await createCluster({ ...options, size: 4 });
+    await cluster.crash('n3', { restart: false });
+    const error = await stuckRemoval(cluster);
+    const leaders = cluster.status().nodes.filter(({ state }) => state === 'running');
+    const longest = leaders.toSorted((a, b) => b.lastLogIndex - a.lastLogIndex)[0]?.id ?? '';
 
-  await cluster.crash(longest, { restart: false });
-  cluster.heal({ deliver: false });
-  await cluster.restart('n3');
+    await cluster.crash(longest, { restart: false });
+    cluster.heal({ deliver: false });
+    await cluster.restart('n3');
 
-  t.like(await error.settle(), { done: false });
-  t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3', 'n4'], learners: [] });
-});
+    t.like(await error.settle(), { done: false });
+    t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3', 'n4'], learners: [] });
+  },
+);
 
 test.serial('closing the cluster aborts a change at any step', async (t) => {
   for (const kind of ['node-added', 'node-started', 'configuration-changed'] as const) {

@@ -48,7 +48,7 @@ export const scripts: Readonly<Record<string, Script>> = {
       (cluster) => cluster.removeNode('n2'),
     ],
   },
-  'replaces all founders, one of them on another disk': {
+  'replaces all initial members, one of them on another disk': {
     options: (root) => ({ dataDir: join(root, 'data') }),
     folders: { ...inData('n1', 'n2', 'n3', 'n4', 'n6'), n5: 'disk/balsa' },
     named: ['data'],
