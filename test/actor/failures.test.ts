@@ -175,7 +175,7 @@ test.serial(
 test.serial(
   'a message that cannot be decoded rejects its ask and harms neither actor',
   async (t) => {
-    // V8 writes nothing for this value without complaint, and then fails to read it.
+    // V8 serializes this value without an error, but then fails to deserialize it.
     const value = new WebAssembly.Module(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0));
     const supervisor = supervise(t);
     const child = await start(supervisor, 'a', () => ({ get: () => ({ value }), ping: () => 1 }));

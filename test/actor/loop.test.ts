@@ -10,7 +10,7 @@ import { systemClock } from '../../src/base/time/clock.js';
 import { until } from '../support/until.js';
 import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.js';
 
-/** Any parts of a runnable but its mailbox. The rest has defaults. */
+/** Optional overrides for a `Runnable`, apart from its mailbox. */
 type Part = Partial<Omit<Runnable, 'mailbox'>>;
 
 function enter({ mailbox, space }: Pick<Pair, 'mailbox' | 'space'>, part: Part): Disposable {

@@ -179,7 +179,7 @@ test.serial('only the supervisor is notified of an unannounced crash @slow', asy
     const events = [deathOf(supervisor, 'b'), eventOf(supervisor, 'ready', 'b')];
     await Promise.all([...events, supervisor.crash('b', { announce })]);
   }
-  // This call follows the notices on their port.
+  // This call uses the same port as the death notices, so it completes after them.
   await supervisor.disconnect('a', 'b');
 
   t.deepEqual(await supervisor.ask(watcher, { kind: 'downs' }), [2]);

@@ -42,7 +42,7 @@ import { StoreReader } from '../../src/state-machine/reader.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { ManualClock } from './manual-clock.js';
 
-/** What becomes of a request at a node. */
+/** How a node handles a request. */
 export type Reaction =
   | 'answer'
   /** The request is dropped. */
@@ -72,9 +72,9 @@ export interface FakeClusterOptions {
   readonly store?: StoreOptions;
   /** Routes client frames through the supervisor, as when network faults are injected. */
   readonly isRouted?: boolean;
-  /** Bytes of the largest piece of a read's answer. */
+  /** The maximum size of one part of a read response, in bytes. */
   readonly fragmentBytesMax?: number;
-  /** The data format of the release that the client takes the nodes for. */
+  /** The data format that the client assumes the nodes to use. */
   readonly hostFormat?: () => number;
 }
 
@@ -167,7 +167,7 @@ export class FakeCluster implements AsyncDisposable {
     return node;
   }
 
-  /** Starts a learner. The client gets its links when the function is called that this returns. */
+  /** Starts a learner. Returns a function that links the client to it. */
   add(row: MemberRow): () => void {
     const { all, configuration, memory } = this.#members;
     const learners = [...configuration.learners, row.id];
@@ -226,7 +226,7 @@ export class FakeCluster implements AsyncDisposable {
     return count > 0;
   }
 
-  /** Answers a write as the state machine does. */
+  /** Applies a write to the state machine, and returns the response. */
   apply(body: Buffer): Buffer {
     this.lastIndex += 1;
     let answer = Buffer.alloc(0);
@@ -237,7 +237,7 @@ export class FakeCluster implements AsyncDisposable {
     return answer;
   }
 
-  /** Answers a read. A read that waits for changes gets no bytes, and so no pieces. */
+  /** Returns the response to a read. It is empty for a read that waits for changes. */
   query(body: Buffer): Buffer {
     const request = { bytes: body, start: readHeaderBytes, end: body.length };
     const answer = this.machine.query(request, this.lastIndex);
@@ -255,7 +255,7 @@ interface NodeEnvironment {
 export class FakeNode {
   readonly id: string;
   readonly actor: ActorId;
-  /** Does not read its mailbox: a paused thread. */
+  /** While true, the node does not read its mailbox, like a paused thread. */
   isPaused = false;
   holdFrames = 0;
   readonly #around: NodeEnvironment;
@@ -290,7 +290,7 @@ export class FakeNode {
     this.#unsent = [];
   }
 
-  /** Tells the client who leads. */
+  /** Sends the client a leader hint. */
   hint(leader: string | undefined, term: number): void {
     const body = Buffer.alloc(leaderHintBytes);
     body.writeUInt32LE(this.#actorOf(leader), 0);
@@ -362,7 +362,7 @@ export class FakeNode {
     }
   }
 
-  /** An answer to a read in the pieces in which it travels. */
+  /** Splits a read response into the parts in which it is sent. */
   parts(answer: Buffer): Buffer[] {
     const { fragmentBytesMax } = this.#around.cluster;
     const parts: Buffer[] = [];

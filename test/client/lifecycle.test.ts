@@ -255,7 +255,7 @@ test("if a node's ring buffer stays full, a call times out with a message that n
   void cluster.client.set('first', 0);
   await cluster.settle();
   cluster.node('n1').isPaused = true;
-  // Longer than the time limit of the next call: what fills the ring is still there.
+  // These writes outlast the next call's timeout, so the ring buffer stays full.
   const filling = Array.from({ length: 3 }, (_, at) =>
     watch(cluster.client.set(`k${at}`, 'x'.repeat(1_500), { timeoutMs: 60_000 + at })),
   );

@@ -39,7 +39,7 @@ onLinux('neither a busy nor an idle client retains the memory of 40 removed node
     await Promise.all([changes.next(), pinned.next()]);
   }
 
-  // Less than two more nodes would need.
+  // The growth must drop below what two more nodes would reserve.
   await until(() => reservedGibibytes() - before < (before - empty) / 2);
   t.is(await idle.get('k'), 40);
 });

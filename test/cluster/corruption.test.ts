@@ -26,7 +26,7 @@ function optionsOf(others: object = {}) {
  */
 async function damage(cluster: Cluster, { wrong, events, isStopped = true }) {
   const seen = [];
-  // While the digests of sound nodes are late, a difference is first reported without a majority.
+  // Until the healthy nodes' digests arrive, a divergence may be reported without a majority.
   cluster.on('node-diverged', (event) => event.isStopped === isStopped && seen.push(event));
   await cluster.submit({ wrong });
   while (seen.length < events) await cluster.increment('writes');

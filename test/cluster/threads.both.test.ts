@@ -107,7 +107,7 @@ soak(
     const closing = cluster.close();
     const codes: string[] = [];
     for (const port of ports) {
-      // Threads that are slow to close may serve all others.
+      // If closing is slow, all earlier ports may work, so the last one waits for the close.
       if (port === ports.at(-1)) await closing;
       try {
         const client = await connect(port);

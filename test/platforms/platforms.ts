@@ -1,4 +1,4 @@
-/** How to get each runtime of the tour, and how to start it. */
+/** Installs and starts each runtime on which the smoke test (the tour) runs. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ export interface Platform extends Plan {
   readonly home?: string;
 }
 
-/** `folder` is empty, and goes with `t`. */
+/** Prepares a platform in `folder`, which is empty and is deleted when `t` ends. */
 type Prepare = (folder: string, t: Lifetime) => Promise<Platform>;
 
 /** Later versions do not start under the Wine of Debian 12. */

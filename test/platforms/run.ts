@@ -1,5 +1,5 @@
 /**
- * Runs the tour of `fixtures/` on one platform, in a project that has the packed package:
+ * Runs the smoke test (fixtures/tour.ts) on one platform, against the packed package:
  *
  *     node dist/test/platforms/run.js node|bun|deno|wine|arm64 [STEP...]
  *

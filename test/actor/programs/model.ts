@@ -1,4 +1,7 @@
-/** The model of `tell` and `ask`: which results, handler runs and deaths one round may have. */
+/**
+ * The model of `tell` and `ask`, which defines the results, handler runs and actor deaths that are
+ * allowed in one round of a generated program.
+ */
 import type { DownNotice } from '../../../src/actor/down-notice.js';
 import type { Journal, Seen, Send } from '../fixtures/party.js';
 import type { Step } from './steps.js';

@@ -88,7 +88,7 @@ soak(
     const page = readFileSync(html, 'utf8');
     t.regex(page, /^<!doctype html>/);
     t.regex(page, /No guarantee was violated/);
-    // The score of the mutation tests was recorded; the swarm was run now.
+    // The mutation score comes from a recording, while the simulations were run for this report.
     t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs deliberately injected into a copy of balsa/);
     t.regex(
       page,

@@ -92,7 +92,7 @@ soak(
     for (let round = 0; round < 30; round += 1) {
       const draw = (): [string, string][] => {
         const keys = Array.from({ length: prng.int(0, 300) }, () => `${prng.int(0, 400)}`);
-        // UTF-16 has the last two in another order than UTF-8.
+        // The last two keys sort differently in UTF-16 and UTF-8.
         return [...keys, '\uffff', '\u{10000}'].map((key) => [key, `${prng.int(0, 2)}`]);
       };
       const [source, target] = [await storeWith(draw()), await storeWith(draw())];

@@ -155,7 +155,7 @@ soak(
   async (t) => {
     await inFolder(async (folder) => {
       const history = join(folder, 'history.jsonl');
-      // Opens as a file does, and has no room for a single byte.
+      // /dev/full can be opened, but every write fails with ENOSPC.
       await symlink('/dev/full', history);
       const flags = ['--seconds', '0.2', '--nemesis', 'none', '--clients', '2'];
 

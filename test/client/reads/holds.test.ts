@@ -122,7 +122,7 @@ test('a scan that reaches a follower without its revision continues on the leade
   await cluster.run(scan.next());
   await cluster.run(cluster.writer.delete({ prefix: 'job/' }));
   await cluster.pass(100);
-  // A node that has caught up by a snapshot may have so little history.
+  // Discard the followers' history, as if they had caught up from a snapshot.
   for (const { id, booted } of cluster.nodes) {
     if (id !== cluster.leaderId) booted?.machine.records.forget(booted.machine.revision);
   }

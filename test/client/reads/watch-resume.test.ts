@@ -9,7 +9,8 @@ test('a watch that failed over to an isolated node still receives changes after 
     for (const lost of cluster.nodes) {
       using _cut = cluster.link({ between: { from: 'nodes', to: lost }, lossRate: 1 });
       for (let round = 0; round < 4; round += 1) {
-        // A call of the watching client would show it that its node is behind.
+        // Write from another client, because a write of its own would tell the watcher that its
+        // node lags.
         const next = changes.next();
         await run('writer', (store) => store.set('key', round));
 

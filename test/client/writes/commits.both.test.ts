@@ -1,6 +1,7 @@
 /**
- * Tests that the nodes evaluate conditional writes, many in one batch, and that the etcd engine's
- * client-side plans give the same results.
+ * Tests that the nodes evaluate conditional and idempotent writes themselves, many in one batch.
+ * Also tests that they get the same results as the etcd engine's plans, which evaluate such writes
+ * in the client.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { BatchReader } from '../../../src/protocol/batch-reader.js';
@@ -125,7 +126,10 @@ const valuesOf = {
   bytes: (number) => Buffer.from(`${number}`),
 };
 
-/** A call of any kind. Few keys, values and names make conditions hold, and calls repeat. */
+/**
+ * Generates a random write. The few keys, values and idempotency keys make conditions pass and
+ * duplicates occur.
+ */
 function callOf(prng: Prng, codec: string) {
   const [key, other] = prng.pick([
     ['a', 'b'],

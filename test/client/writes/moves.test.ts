@@ -1,4 +1,7 @@
-/** Tests `move` as the nodes evaluate it, and as the etcd engine plans it. */
+/**
+ * Tests the atomic `move` operation, both when the nodes evaluate it and when it is planned:
+ * evaluated in the client, as the etcd engine does.
+ */
 import test from 'ava';
 import { codecs } from '../../../src/api/codec.js';
 import { planWrites } from '../../etcd/planned-writes.js';

@@ -12,7 +12,7 @@ import { usualOptions } from '../simulated.js';
 async function sumsOf(seed: number): Promise<number[]> {
   const prng = new Prng(seed);
   const nodes = ['n1', 'n2', 'n3'];
-  // No call outlasts a fault without `retry`.
+  // The timeout is so short that without `retry`, no call would survive a fault.
   const options = { ...usualOptions, requestTimeoutMs: 20 };
   const world = new SimulatedCluster({ seed, nodes, clients: 0, clientsMax: 1, options });
   const limits = { retry: true, batchMax: prng.pick([1, 3, 512]), outstandingMax: 8 };

@@ -224,7 +224,7 @@ test('a late rejection of an abandoned attempt does not start another attempt', 
   cluster.node('n2').release({ refuse: 'overloaded' });
   await cluster.advance(800);
 
-  // Every attempt was refused in the end.
+  // Every attempt was eventually rejected, so the outcome is known.
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
 });
 

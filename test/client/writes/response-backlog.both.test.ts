@@ -153,7 +153,8 @@ sized(
       const all = await live.start(
         (store) =>
           many(wanted.length, async (at) => {
-            // Another time limit begins another batch, and `once` makes a call of several commands.
+            // A different timeout starts a new batch, and `once` turns a call into several
+            // commands.
             const options = {
               timeoutMs: 50_000 + (at >> 4),
               ...(prng.chance(0.3) && { once: `${at}` }),

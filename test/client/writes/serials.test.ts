@@ -55,7 +55,7 @@ test('a batch that is larger than the serial window is sent when nothing else is
   cluster.node('n1').release();
   await cluster.settle();
 
-  // The first of the ten commands says that the other nine belong together.
+  // The nine writes of setMany are preceded by one command that groups them.
   t.deepEqual(writes(cluster), ['n1 2+1', 'n1 3+10', 'n1 13+1']);
   t.deepEqual(
     [before, many, after].map(({ value }) => value?.index),

@@ -83,7 +83,7 @@ async function trySeed(t: ExecutionContext, history: History, seed: number, stor
   const mayLose = story.some((line) => /^recovered|old copy (?:of|on)/.test(line)) && !hasWitness;
   if (hasTrace)
     t.true(writes >= (mayLose ? 0 : step.writes), `${story.join('\n')}\n${writes} writes`);
-  // The advice for a node that is down.
+  // Follow the advice for each node that is down.
   for (const { id, failure } of cluster.status().nodes) {
     if (failure === undefined) continue;
     story.push(`replaces ${id}: ${failure.message}`);

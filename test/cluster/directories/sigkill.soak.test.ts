@@ -47,7 +47,7 @@ async function runUntilKilled(dataDir: string, ledger: Ledger, prng: Prng): Prom
   });
   const closed = once(child, 'close');
   if (prng.chance(0.3)) {
-    // Somewhere in its start.
+    // Kill the process at some point during startup.
     await Promise.race([setTimeout(prng.int(0, 1_200)), closed]);
     child.kill('SIGKILL');
   }

@@ -160,7 +160,7 @@ soak(
 soak(
   'restarting a follower changes neither the leader nor the term, and loses no write (openraft t50)',
   async (t) => {
-    // Long enough that no busy machine makes the others miss their leader by itself.
+    // Long enough that a busy machine does not cause an election.
     const electionTimeout = { minMs: 1000, maxMs: 2000 };
     await using cluster = await createCluster({ ...quick, electionTimeout });
     const leader = await cluster.waitForLeader();

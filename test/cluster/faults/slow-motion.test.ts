@@ -7,7 +7,10 @@ import { systemClock } from '../../../src/base/time/clock.js';
 import { createCluster, type SeenMessage } from '../../../src/index.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
 
-/** A busy machine must not depose the leader. Half a second per hop would, without slow clocks. */
+/**
+ * Long enough for a busy machine, but 500 ms hops would cause an election if clocks were not
+ * slowed.
+ */
 const timing = { electionTimeout: { minMs: 800, maxMs: 1_600 } };
 
 test.serial(

@@ -54,7 +54,7 @@ for (const kind of ['memory', 'disk'] as const) {
       for (const id of cluster.nodes) {
         const names = readdirSync(join(dataDir, id));
         const snapshots = names.filter((name) => name.endsWith('.snapshot'));
-        // Two are kept; a third goes once the record that makes it useless is durable.
+        // Two are kept. A third is deleted once the log record that makes it obsolete is durable.
         t.true(snapshots.length <= 3, `${snapshots}`);
         for (const name of snapshots) {
           t.true(statSync(join(dataDir, id, name)).size < stateBytesMax, name);

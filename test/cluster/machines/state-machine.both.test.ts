@@ -278,7 +278,7 @@ for (const entryBytesMax of [4096, 2 ** 20]) {
     async (t) => {
       await using cluster = await createCluster({ ...ledger, entryBytesMax });
       const count = Math.min(2 * commandsMaxOf(entryBytesMax), 600);
-      const bytes = resultBytesMax - 1; // and one for the form of the value
+      const bytes = resultBytesMax - 1; // The encoding adds one byte.
       const [, follower = 'n1'] = [...cluster.nodes].sort((a) => (a === cluster.leaderId ? -1 : 1));
 
       const calls = Array.from({ length: count }, (_, at) =>

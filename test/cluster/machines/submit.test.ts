@@ -162,7 +162,7 @@ test('records of keyed commands take no space from keys, and a full store accept
 
 const smallStore = { storeBytesMax: 2 ** 16 };
 
-/** Its records of commands are many times its limit. */
+/** Opens a store whose command records are many times larger than its size limit. */
 async function openWithRecords(options = smallStore) {
   const cluster = await open(options);
   await Promise.all(upTo(100).map((at) => cluster.submit(4_000, { once: `${at}` })));

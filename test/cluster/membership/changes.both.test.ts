@@ -3,7 +3,7 @@ import { type Cluster, type ClusterEvent, createCluster } from '../../../src/ind
 import { trials } from '../../support/seeds.js';
 import { soak, test } from '../../support/soak.js';
 
-/** A stalled machine must not turn into a failed write. */
+/** A long timeout, so that a busy computer does not cause a failed write. */
 const patient = { requestTimeoutMs: 60_000 };
 
 function membersOf(cluster: Cluster): string[] {

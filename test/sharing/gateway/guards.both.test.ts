@@ -1,4 +1,8 @@
-/** Whatever a connection sends or fails to read, the gateway goes on serving the others. */
+/**
+ * Tests that the gateway, which accepts the socket connections of a shared store's client
+ * processes, survives malformed input, slow readers and too many connections. Also tests the
+ * protocol version handshake.
+ */
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -26,9 +30,9 @@ import { type Machine, machineOf } from '../peer/puppet.js';
 interface Raw {
   readonly socket: Socket;
   readonly writer: FrameWriter;
-  /** The notices that have come. */
+  /** The notices (JSON control messages) received so far. */
   readonly notices: GatewayNotice[];
-  /** How many other frames have come. */
+  /** The number of other frames received so far. */
   frames: number;
   readonly closed: Promise<unknown>;
 }
@@ -69,7 +73,7 @@ function readOf(key: string, { isPinned }: { isPinned: boolean }): Buffer {
 const toNode = { actor: 1, incarnation: 1, correlationId: 1 };
 
 sized(
-  'garbage input is rejected or ignored, and harms neither the nodes nor the data @slow',
+  'garbage input is rejected or ignored, and affects neither the nodes nor the data @slow',
   async (t) => {
     const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
     const host = await machine.open();
@@ -110,25 +114,28 @@ sized(
   },
 );
 
-soak('another version, an oversized frame and a hello without a name are rejected', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  await machine.open();
-  const refusalOf = async (raw: Raw): Promise<string> => {
-    await raw.closed;
-    return raw.notices.at(-1).error.code;
-  };
+soak(
+  'an unknown protocol version, an invalid owner name and an oversized frame are rejected',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    await machine.open();
+    const refusalOf = async (raw: Raw): Promise<string> => {
+      await raw.closed;
+      return raw.notices.at(-1).error.code;
+    };
 
-  t.is(
-    await refusalOf(await greet(t, machine, { protocol: protocolVersion + 1 })),
-    'RAFT_WRONG_SERVER',
-  );
-  t.is(await refusalOf(await greet(t, machine, { owner: '../n1' })), 'RAFT_WRONG_SERVER');
-  const raw = await greet(t, machine);
-  raw.socket.write(Buffer.alloc(16, 0x7f));
-  t.is(await refusalOf(raw), 'RAFT_VALUE_TOO_LARGE');
-});
+    t.is(
+      await refusalOf(await greet(t, machine, { protocol: protocolVersion + 1 })),
+      'RAFT_WRONG_SERVER',
+    );
+    t.is(await refusalOf(await greet(t, machine, { owner: '../n1' })), 'RAFT_WRONG_SERVER');
+    const raw = await greet(t, machine);
+    raw.socket.write(Buffer.alloc(16, 0x7f));
+    t.is(await refusalOf(raw), 'RAFT_VALUE_TOO_LARGE');
+  },
+);
 
-test('a client of 0.5.0 or earlier is told to upgrade, and one of 0.6.0 or 0.7.0 is welcomed', async (t) => {
+test('a client from 0.5.0 or earlier is told to upgrade, while one from 0.6.0 or 0.7.0 is accepted', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await machine.open();
 
@@ -145,7 +152,7 @@ test('a client of 0.5.0 or earlier is told to upgrade, and one of 0.6.0 or 0.7.0
   t.like(notices, [{ kind: 'welcome', protocol: 4 }]);
 });
 
-test('an application or a command that a host of 0.5.0 or earlier refuses is told what to do', async (t) => {
+test('an application or CLI command that a 0.5.0 or earlier host rejects gets an error with upgrade advice', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await (await machine.open()).close();
   const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
@@ -205,7 +212,7 @@ soak('a client rejects a host that uses another protocol', async (t) => {
 for (const isPinned of [false, true]) {
   const from = isPinned ? 'a node' : 'memory';
   soak(
-    `the host stops reading from a client that reads no responses from ${from}, and sends them later`,
+    `a client that does not read its responses from ${from} gets backpressure, and receives them all later`,
     async (t) => {
       const machine = machineOf(t, { size: 1 });
       const host = await machine.fork();
@@ -215,7 +222,7 @@ for (const isPinned of [false, true]) {
       raw.socket.pause();
       const before = await host.run(() => process.memoryUsage.rss());
 
-      // The answers have 400 MB.
+      // The responses total 400 MB.
       const read = readOf('long', { isPinned });
       for (let left = 2_000; left > 0; left -= 1)
         raw.writer.add({ ...toNode, kind: clientFrame.read }, read);
@@ -229,26 +236,29 @@ for (const isPinned of [false, true]) {
   );
 }
 
-soak('connections that hold too much memory together are closed', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  await machine.fork();
-  const guest = await machine.open();
-  const unfinished = Buffer.alloc(2 ** 20);
-  unfinished.writeUInt32LE(2 ** 20);
-  let closed = 0;
+soak(
+  'connections are closed when their unfinished frames together use too much memory',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    await machine.fork();
+    const guest = await machine.open();
+    const unfinished = Buffer.alloc(2 ** 20);
+    unfinished.writeUInt32LE(2 ** 20);
+    let closed = 0;
 
-  for (let left = 200; left > 0; left -= 1) {
-    const raw = await greet(t, machine);
-    raw.socket.write(unfinished);
-    void raw.closed.then(() => closed++);
-  }
+    for (let left = 200; left > 0; left -= 1) {
+      const raw = await greet(t, machine);
+      raw.socket.write(unfinished);
+      void raw.closed.then(() => closed++);
+    }
 
-  await until(() => closed >= 50);
-  t.is(await guest.increment('n'), 1);
-});
+    await until(() => closed >= 50);
+    t.is(await guest.increment('n'), 1);
+  },
+);
 
 soak(
-  '500 stores work concurrently and leave nothing behind, and any beyond 1,024 are rejected',
+  '500 clients work concurrently and leave no sockets behind, and clients beyond 1,024 are rejected',
   async (t) => {
     const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
     await machine.fork();
@@ -266,7 +276,7 @@ soak(
     while (others.length < 523) others.push(await greet(t, machine));
     await t.throwsAsync(machine.open(), { code: 'RAFT_OVERLOADED' });
     await Promise.all(stores.map((store) => store.close()));
-    // The gateway, the sign of life of the host, and the file and the socket of its claim.
+    // What remains is the gateway socket, the host's liveness socket, and its lock file and socket.
     t.is(readdirSync(join(machine.dataDir, '.sockets')).length, 4);
     t.is(await (await machine.open()).get('n'), 500);
   },

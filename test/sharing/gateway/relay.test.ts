@@ -1,4 +1,7 @@
-/** How the gateway keeps track of the requests that it has forwarded. */
+/**
+ * Tests `Relay`, with which a shared store's host tracks the requests that it forwards to the
+ * nodes.
+ */
 import test from 'ava';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { Relay } from '../../../src/sharing/gateway/relay.js';

@@ -1,6 +1,7 @@
 /**
- * Processes share a store while they are killed, closed, exited, replaced and frozen, hosts
- * included. `BALSA_SEED=7` gives the runs other faults and calls.
+ * Tests that a shared store keeps its consistency guarantees while its processes, including the
+ * host, are killed, closed, exited, replaced and frozen. The checks are in chaos/run.ts. Set
+ * `BALSA_SEED` to get different faults and calls.
  */
 import type { ExecutionContext } from 'ava';
 import type { Operation } from '../../../src/lab/check/operation.js';
@@ -13,7 +14,10 @@ const seed = Number(process.env['BALSA_SEED'] ?? 1);
 const smallLog = { entryBytesMax: 16_384, checkpointBytes: 16_384 };
 const allFaults = Object.keys(faults) as FaultName[];
 
-/** Whether another process had this call open amid the freeze, and got no answer while it lasted. */
+/**
+ * Whether another process's call was pending in the middle of the freeze, and got no response
+ * during it.
+ */
 function hasWaited(call: Operation, { id, from, to }: Freeze): boolean {
   const { invocation, invokedAt, completion, completedAt = 0 } = call;
   if (invocation.client?.startsWith(`process ${id},`)) return false;
@@ -35,18 +39,21 @@ function checkFaultsWereFelt(t: ExecutionContext, { history, hostFreezes }: Run)
   );
 }
 
-soak('three processes keep all promises when their host is killed', async (t) => {
-  const { history } = await runChaos(t, {
-    seed,
-    processCount: 3,
-    options: { size: 1 },
-    hasMachine: false,
-    workloads: ['transactions', 'locks'],
-    faults: ['kill the host'],
-  });
+soak(
+  'the history of three processes passes the consistency checks when their host is killed',
+  async (t) => {
+    const { history } = await runChaos(t, {
+      seed,
+      processCount: 3,
+      options: { size: 1 },
+      hasMachine: false,
+      workloads: ['transactions', 'locks'],
+      faults: ['kill the host'],
+    });
 
-  t.true(history.some(({ op, outcome }) => op === 'lock' && outcome === 'ok'));
-});
+    t.true(history.some(({ op, outcome }) => op === 'lock' && outcome === 'ok'));
+  },
+);
 
 const plans: Record<string, Pick<Plan, 'options' | 'hasMachine' | 'workloads'>> = {
   'three nodes': { options: {}, hasMachine: false, workloads: ['transactions', 'locks', 'leases'] },
@@ -63,12 +70,15 @@ const plans: Record<string, Pick<Plan, 'options' | 'hasMachine' | 'workloads'>> 
 };
 
 for (const [index, [name, plan]] of Object.entries(plans).entries()) {
-  soak(`processes keep all promises under faults, with ${name}`, async (t) => {
-    // The plans share the faults, and each has a long freeze.
-    const share = allFaults.filter((_, at) => (at + seed) % 3 === index);
-    const own = [...new Set<FaultName>([...share, 'freeze the host'])];
-    const all = { ...plan, seed: 10 * seed + index, processCount: 4, faults: own };
+  soak(
+    `the history of four processes passes the consistency checks under faults, with ${name}`,
+    async (t) => {
+      // The plans share the faults, and each has a long freeze.
+      const share = allFaults.filter((_, at) => (at + seed) % 3 === index);
+      const own = [...new Set<FaultName>([...share, 'freeze the host'])];
+      const all = { ...plan, seed: 10 * seed + index, processCount: 4, faults: own };
 
-    checkFaultsWereFelt(t, await runChaos(t, all));
-  });
+      checkFaultsWereFelt(t, await runChaos(t, all));
+    },
+  );
 }

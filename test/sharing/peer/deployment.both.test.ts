@@ -1,4 +1,7 @@
-/** What comes beside an application does not stop it: another release, root, a command. */
+/**
+ * Tests that other processes on a shared store's directory cannot break the application: a
+ * different release, a process run as root, or a CLI command.
+ */
 import { once } from 'node:events';
 import { chownSync, lstatSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -24,7 +27,7 @@ function releaseOf(dataDir: string, fields: object) {
 for (const threads of [0, 1]) {
   const register = threads === 0 ? test.serial : soak;
   register(
-    `a machine that could not take over is refused, with ${threads} threads @slow`,
+    `a process cannot join unless its state machine could take over from the host's (threads: ${threads}) @slow`,
     async (t) => {
       const { dataDir, open, fork } = machineOf(t, { size: 1, threads });
       const first = releaseOf(dataDir, { name: 'sum', version: 1 });
@@ -44,24 +47,27 @@ for (const threads of [0, 1]) {
   );
 }
 
-soak('a process that sees the directory of no node is warned when it joins', async (t) => {
-  const { dataDir, open } = machineOf(t, { size: 1 });
-  const paths = { n1: `${dataDir}-1` };
-  const host = await open({ dataDir: paths });
-  await host.replaceNode('n1', { dataDir: `${dataDir}-2` });
-  const warned = once(process, 'warning');
-  // As in a container that has only the first directory.
-  renameSync(`${dataDir}-2`, `${dataDir}-hidden`);
+soak(
+  "a process that cannot see any node's directory gets a BALSA_CANNOT_HOST warning when it joins",
+  async (t) => {
+    const { dataDir, open } = machineOf(t, { size: 1 });
+    const paths = { n1: `${dataDir}-1` };
+    const host = await open({ dataDir: paths });
+    await host.replaceNode('n1', { dataDir: `${dataDir}-2` });
+    const warned = once(process, 'warning');
+    // As in a container that has only the first directory.
+    renameSync(`${dataDir}-2`, `${dataDir}-hidden`);
 
-  await open({ dataDir: paths });
+    await open({ dataDir: paths });
 
-  renameSync(`${dataDir}-hidden`, `${dataDir}-2`);
-  t.like((await warned)[0], { code: 'BALSA_CANNOT_HOST' });
-});
+    renameSync(`${dataDir}-hidden`, `${dataDir}-2`);
+    t.like((await warned)[0], { code: 'BALSA_CANNOT_HOST' });
+  },
+);
 
 if (process.geteuid?.() === 0) {
   test.serial(
-    'what root writes in the directory of a service belongs to that service @slow',
+    "files that root creates in another user's data directory are owned by that user @slow",
     async (t) => {
       const { dataDir, open } = machineOf(t, { size: 1, threads: 0 });
       const restored = `${dataDir}-restored`;
@@ -89,7 +95,7 @@ if (process.geteuid?.() === 0) {
 }
 
 soak(
-  'a watch that is stopped while it runs a closed directory lets the program start',
+  'a suspended balsa watch on a closed directory does not keep the application from starting',
   async (t) => {
     const { dataDir, open } = machineOf(t, { size: 1 });
     await (await open()).close();
@@ -108,7 +114,7 @@ soak(
 );
 
 test.serial(
-  'a copy for a reader takes no lock, and is rejected if the files change @slow',
+  'copyAtRest() holds no lock, and fails if the store is open or its files change during the copy @slow',
   async (t) => {
     const { dataDir, open } = machineOf(t, { size: 1, threads: 0 });
     const n1 = join(dataDir, 'n1');

@@ -1,4 +1,4 @@
-/** The Express example, as it lies in an installed package, under node:cluster and under PM2. */
+/** Tests the Express example from the packed package, under node:cluster and under PM2. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -141,52 +141,58 @@ test.serial('a rolling restart loses no session and counts no request twice', as
   t.false(existsSync(join(cwd, 'data/.sockets')));
 });
 
-test.serial('all workers have one limit in a burst, and keep it over a restart', async (t) => {
-  const cwd = await project(t);
-  const agent = new Agent();
-  const first = await startCluster(t, cwd, { RATE_LIMIT: '50' });
+test.serial(
+  'all workers share one rate limit during a burst, and it persists across a restart',
+  async (t) => {
+    const cwd = await project(t);
+    const agent = new Agent();
+    const first = await startCluster(t, cwd, { RATE_LIMIT: '50' });
 
-  const replies = await Promise.all(Array.from({ length: 200 }, () => visit(first.url, agent)));
-  await first.stop();
-  const second = await startCluster(t, cwd, { RATE_LIMIT: '50' });
+    const replies = await Promise.all(Array.from({ length: 200 }, () => visit(first.url, agent)));
+    await first.stop();
+    const second = await startCluster(t, cwd, { RATE_LIMIT: '50' });
 
-  const countOf = (wanted: number) => replies.filter(({ status }) => status === wanted).length;
-  t.deepEqual([countOf(200), countOf(429)], [50, 150]);
-  t.like(await visit(second.url, agent), { status: 429 });
-});
+    const countOf = (wanted: number) => replies.filter(({ status }) => status === wanted).length;
+    t.deepEqual([countOf(200), countOf(429)], [50, 150]);
+    t.like(await visit(second.url, agent), { status: 429 });
+  },
+);
 
-test.serial('each order is confirmed once, and SIGTERM waits for the jobs that run', async (t) => {
-  const cwd = await project(t);
-  const first = await startCluster(t, cwd);
-  const dataDir = join(cwd, 'data');
-  await using store = await openStore({ dataDir, shared: true, requestTimeoutMs: 60_000 });
-  const mails = openQueue(store, 'mails');
-  const order = (email: unknown): Promise<Response> => {
-    const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ email })];
-    return fetch(`${first.url}/orders`, { method: 'POST', headers, body });
-  };
-  t.is((await order(7)).status, 400);
+test.serial(
+  'each order is confirmed exactly once, and SIGTERM waits for the running jobs',
+  async (t) => {
+    const cwd = await project(t);
+    const first = await startCluster(t, cwd);
+    const dataDir = join(cwd, 'data');
+    await using store = await openStore({ dataDir, shared: true, requestTimeoutMs: 60_000 });
+    const mails = openQueue(store, 'mails');
+    const order = (email: unknown): Promise<Response> => {
+      const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ email })];
+      return fetch(`${first.url}/orders`, { method: 'POST', headers, body });
+    };
+    t.is((await order(7)).status, 400);
 
-  // With this backlog, each worker has jobs when the signal comes.
-  const backlog = Array.from({ length: 400 }, (_, at) => ({ orderId: -1 - at, to: 'bob' }));
-  const replies = await Promise.all(Array.from({ length: 20 }, () => order('ann')));
-  await mails.addMany(backlog);
-  await until(async () => (await mails.counts()).active > 0);
-  t.is(await first.stop(), 0);
+    // With this backlog, each worker has jobs when the signal comes.
+    const backlog = Array.from({ length: 400 }, (_, at) => ({ orderId: -1 - at, to: 'bob' }));
+    const replies = await Promise.all(Array.from({ length: 20 }, () => order('ann')));
+    await mails.addMany(backlog);
+    await until(async () => (await mails.counts()).active > 0);
+    t.is(await first.stop(), 0);
 
-  const { jobs } = await mails.jobs('waiting', { limit: 1_000 });
-  t.like(await mails.counts(), { active: 0, delayed: 0, failed: 0 });
-  t.true(jobs.every(({ attempts }) => attempts === 0));
-  t.is(await store.get('confirmations'), 420 - jobs.length);
-  const second = await startCluster(t, cwd);
-  await until(async () => Object.values(await mails.counts()).every((count) => count === 0));
-  t.is(await store.get('confirmations'), 420);
-  for (const reply of replies) {
-    const found = await fetch(`${second.url}/orders/${(await reply.json()).id}`);
-    t.deepEqual(await found.json(), { email: 'ann', isConfirmed: true });
-  }
-  t.is(first.printed.stderr + second.printed.stderr, '');
-});
+    const { jobs } = await mails.jobs('waiting', { limit: 1_000 });
+    t.like(await mails.counts(), { active: 0, delayed: 0, failed: 0 });
+    t.true(jobs.every(({ attempts }) => attempts === 0));
+    t.is(await store.get('confirmations'), 420 - jobs.length);
+    const second = await startCluster(t, cwd);
+    await until(async () => Object.values(await mails.counts()).every((count) => count === 0));
+    t.is(await store.get('confirmations'), 420);
+    for (const reply of replies) {
+      const found = await fetch(`${second.url}/orders/${(await reply.json()).id}`);
+      t.deepEqual(await found.json(), { email: 'ann', isConfirmed: true });
+    }
+    t.is(first.printed.stderr + second.printed.stderr, '');
+  },
+);
 
 test.serial('pm2 reload loses no session and counts no request twice', async (t) => {
   const tools = emptyProject(t);

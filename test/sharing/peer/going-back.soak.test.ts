@@ -1,4 +1,7 @@
-/** A watch of a joined process never waits for revisions that its store has lost. */
+/**
+ * Tests that a client process's watch fails, instead of waiting forever, when the shared store is
+ * rolled back to a revision before the one that the watch has reached.
+ */
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -7,7 +10,10 @@ import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../support/directory.js';
 import { machineOf } from './puppet.js';
 
-/** A guest is frozen with a watch that has seen 20 writes more than the copy and the backup have. */
+/**
+ * Freezes a client process whose watch has seen 20 more writes than the copy and the backup
+ * contain.
+ */
 async function frozenWatcher(t: ExecutionContext) {
   const machine = machineOf(t, { size: 1 });
   const [copy, backup] = [join(directoryOf(t), 'copy'), join(directoryOf(t), 'backup')];
@@ -35,39 +41,48 @@ async function frozenWatcher(t: ExecutionContext) {
 }
 
 for (const host of ['another process', 'the watcher']) {
-  test.serial(`a watch fails when ${host} opens an older copy, and a new one works`, async (t) => {
-    const { machine, guest, copy, next, revision } = await frozenWatcher(t);
-    rmSync(join(machine.dataDir, 'n1'), { recursive: true });
-    cpSync(copy, join(machine.dataDir, 'n1'), { recursive: true });
-    if (host === 'another process') await machine.open();
+  test.serial(
+    `a watch fails with RAFT_COMPACTED when ${host} opens an older copy of the store, and a new watch works`,
+    async (t) => {
+      const { machine, guest, copy, next, revision } = await frozenWatcher(t);
+      rmSync(join(machine.dataDir, 'n1'), { recursive: true });
+      cpSync(copy, join(machine.dataDir, 'n1'), { recursive: true });
+      if (host === 'another process') await machine.open();
 
-    const error = await t.throwsAsync(next);
+      const error = await t.throwsAsync(next);
 
-    t.like(error, { code: 'RAFT_COMPACTED', details: { isRestored: true, revision } });
-    const seen = await guest.run(async (store) => {
-      const watch = store.watch('a');
-      await store.set('a', 'new');
-      return (await watch.next()).value;
-    });
-    t.like(seen, { revision: revision + 1 });
-  });
+      t.like(error, { code: 'RAFT_COMPACTED', details: { isRestored: true, revision } });
+      const seen = await guest.run(async (store) => {
+        const watch = store.watch('a');
+        await store.set('a', 'new');
+        return (await watch.next()).value;
+      });
+      t.like(seen, { revision: revision + 1 });
+    },
+  );
 }
 
-test.serial('a watch fails when its store was wiped', async (t) => {
-  const { machine, next } = await frozenWatcher(t);
-  rmSync(machine.dataDir, { recursive: true });
-  await machine.open();
+test.serial(
+  'a watch fails with RAFT_STORAGE_LOST if the store was deleted and created again',
+  async (t) => {
+    const { machine, next } = await frozenWatcher(t);
+    rmSync(machine.dataDir, { recursive: true });
+    await machine.open();
 
-  await t.throwsAsync(next, { code: 'RAFT_STORAGE_LOST' });
-});
+    await t.throwsAsync(next, { code: 'RAFT_STORAGE_LOST' });
+  },
+);
 
-test.serial('a watch fails when its store was replaced by a backup', async (t) => {
-  const { machine, backup, next } = await frozenWatcher(t);
-  const words = ['snapshot', 'import', backup, '--data-dir', machine.dataDir, '--replace'];
-  t.like(await balsaHere(words), { exitCode: 0 });
+test.serial(
+  'a watch fails with RAFT_STORAGE_LOST if the store was replaced by a backup',
+  async (t) => {
+    const { machine, backup, next } = await frozenWatcher(t);
+    const words = ['snapshot', 'import', backup, '--data-dir', machine.dataDir, '--replace'];
+    t.like(await balsaHere(words), { exitCode: 0 });
 
-  await t.throwsAsync(next, { code: 'RAFT_STORAGE_LOST' });
-});
+    await t.throwsAsync(next, { code: 'RAFT_STORAGE_LOST' });
+  },
+);
 
 test.serial(
   "a watch continues after a host failover, and a later watch's start revision is validated",

@@ -1,4 +1,7 @@
-/** A shared store shows its health in every process, and heals itself. */
+/**
+ * Tests that every process of a shared store can monitor it, and that the store recovers
+ * automatically from failed disks and failed hosts.
+ */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,36 +16,39 @@ import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
 import { machineOf } from './puppet.js';
 
-test.serial('a process that is not the host has status, metrics and events', async (t) => {
-  const machine = machineOf(t, { size: 1, threads: 0, name: 'shop' });
-  const [host, guest] = [await machine.open(), await machine.open()];
-  const kinds: string[] = [];
-  guest.onAny(({ kind }) => kinds.push(kind));
-  await guest.set('a', 1);
+test.serial(
+  'a client process gets status, metrics and events, and can replace a node',
+  async (t) => {
+    const machine = machineOf(t, { size: 1, threads: 0, name: 'shop' });
+    const [host, guest] = [await machine.open(), await machine.open()];
+    const kinds: string[] = [];
+    guest.onAny(({ kind }) => kinds.push(kind));
+    await guest.set('a', 1);
 
-  t.like(await guest.status(), { leaderId: 'n1', hostPid: process.pid });
-  t.like(await guest.metrics(), { voters: 1, restarts: 0 });
-  t.regex(await guest.prometheus(), /^balsa_has_leader\{cluster="shop"\} 1$/m);
-  const removed = guest.once('node-removed');
-  t.is(await guest.replaceNode('n1'), 'n2');
-  t.like(await removed, { nodeId: 'n1' });
-  await t.throwsAsync(guest.replaceNode('n1'), { code: 'RAFT_UNKNOWN_NODE' });
+    t.like(await guest.status(), { leaderId: 'n1', hostPid: process.pid });
+    t.like(await guest.metrics(), { voters: 1, restarts: 0 });
+    t.regex(await guest.prometheus(), /^balsa_has_leader\{cluster="shop"\} 1$/m);
+    const removed = guest.once('node-removed');
+    t.is(await guest.replaceNode('n1'), 'n2');
+    t.like(await removed, { nodeId: 'n1' });
+    await t.throwsAsync(guest.replaceNode('n1'), { code: 'RAFT_UNKNOWN_NODE' });
 
-  // It may reach the closing host once more.
-  const found = new Promise((resolve) =>
-    guest.on('host-found', (one) => one.isHost && resolve(one)),
-  );
-  await host.close();
-  t.deepEqual((await guest.status()).configuration.voters, ['n2']);
-  t.like(await found, { hostPid: process.pid });
-  t.is(await guest.get('a'), 1);
-  await guest.close();
-  const own = kinds.filter((kind) => /^host|closed/.test(kind));
-  t.regex(own.join(' '), /^(?:host-lost host-found )+closed$/);
-  await t.throwsAsync(guest.status(), { code: 'RAFT_STOPPED' });
-});
+    // The client may briefly reconnect to the closing host, so wait until it is the host itself.
+    const found = new Promise((resolve) =>
+      guest.on('host-found', (one) => one.isHost && resolve(one)),
+    );
+    await host.close();
+    t.deepEqual((await guest.status()).configuration.voters, ['n2']);
+    t.like(await found, { hostPid: process.pid });
+    t.is(await guest.get('a'), 1);
+    await guest.close();
+    const own = kinds.filter((kind) => /^host|closed/.test(kind));
+    t.regex(own.join(' '), /^(?:host-lost host-found )+closed$/);
+    await t.throwsAsync(guest.status(), { code: 'RAFT_STOPPED' });
+  },
+);
 
-test.serial('a host starts a node again whose disk has failed', async (t) => {
+test.serial('the host automatically restarts a node whose disk has failed', async (t) => {
   const machine = machineOf(t, { threads: 0 });
   const store = await machine.open();
   await using operator = await openAsOperator(machine.dataDir, { timeoutMs: 60_000 });
@@ -57,37 +63,40 @@ test.serial('a host starts a node again whose disk has failed', async (t) => {
 });
 
 if (spawnSync('prlimit', ['--version']).status === 0) {
-  soak('a host that has no file descriptors left steps down, and comes back later', async (t) => {
-    const machine = machineOf(t);
-    const host = await machine.fork();
-    const other = await machine.open();
-    const limitTo = (count: number) =>
-      execFileSync('prlimit', [`--pid=${host.child.pid}`, `--nofile=${count}:`]);
-    await host.run((store, kept) => {
-      kept.steppedDown = store.once('host-stepped-down');
-    });
-    limitTo(3);
+  soak(
+    'a host that runs out of file descriptors steps down, and works again as a client process later',
+    async (t) => {
+      const machine = machineOf(t);
+      const host = await machine.fork();
+      const other = await machine.open();
+      const limitTo = (count: number) =>
+        execFileSync('prlimit', [`--pid=${host.child.pid}`, `--nofile=${count}:`]);
+      await host.run((store, kept) => {
+        kept.steppedDown = store.once('host-stepped-down');
+      });
+      limitTo(3);
 
-    await until(async () => {
-      await other.set('page', 'x'.repeat(100_000)).catch(() => undefined);
-      return other.isHost;
-    });
+      await until(async () => {
+        await other.set('page', 'x'.repeat(100_000)).catch(() => undefined);
+        return other.isHost;
+      });
 
-    t.is(await other.increment('n'), 1);
-    t.like(await host.run((_, kept) => kept.steppedDown), { kind: 'host-stepped-down' });
-    limitTo(1_024);
-    await until(() => host.run((store) => store.get('n').catch(() => 0)));
-    t.is(await host.run((store) => store.increment('n')), 2);
-    const { takeovers } = await statusOf(['--data-dir', machine.dataDir, ...patient]);
-    t.true(
-      takeovers.some(
-        ({ cause, pidBefore }) => cause === 'step-down' && pidBefore === host.child.pid,
-      ),
-    );
-  });
+      t.is(await other.increment('n'), 1);
+      t.like(await host.run((_, kept) => kept.steppedDown), { kind: 'host-stepped-down' });
+      limitTo(1_024);
+      await until(() => host.run((store) => store.get('n').catch(() => 0)));
+      t.is(await host.run((store) => store.increment('n')), 2);
+      const { takeovers } = await statusOf(['--data-dir', machine.dataDir, ...patient]);
+      t.true(
+        takeovers.some(
+          ({ cause, pidBefore }) => cause === 'step-down' && pidBefore === host.child.pid,
+        ),
+      );
+    },
+  );
 }
 
-soak('a process whose working directory was removed takes over', async (t) => {
+soak('a process whose working directory was deleted can still become the host', async (t) => {
   const machine = machineOf(t, { size: 1 });
   const host = await machine.open();
   const guest = await machine.fork();
@@ -108,25 +117,28 @@ soak('a process whose working directory was removed takes over', async (t) => {
 
 const processes = trials(48, 200);
 
-soak(`${processes} short processes, 16 at a time, count exactly ${processes}`, async (t) => {
-  t.timeout(600_000);
-  const { dataDir } = machineOf(t);
-  const file = fileURLToPath(new URL('./fixtures/short-process.js', import.meta.url));
-  const counts: number[] = [];
-  let left = processes;
-  const lane = async (): Promise<void> => {
-    for (; left-- > 0; ) {
-      counts.push(Number((await promisify(execFile)(process.execPath, [file, dataDir])).stdout));
-    }
-  };
+soak(
+  `${processes} short-lived processes, 16 at a time, increment a counter to exactly ${processes}`,
+  async (t) => {
+    t.timeout(600_000);
+    const { dataDir } = machineOf(t);
+    const file = fileURLToPath(new URL('./fixtures/short-process.js', import.meta.url));
+    const counts: number[] = [];
+    let left = processes;
+    const lane = async (): Promise<void> => {
+      for (; left-- > 0; ) {
+        counts.push(Number((await promisify(execFile)(process.execPath, [file, dataDir])).stdout));
+      }
+    };
 
-  await Promise.all(Array.from({ length: 16 }, lane));
+    await Promise.all(Array.from({ length: 16 }, lane));
 
-  t.deepEqual(
-    counts.sort((a, b) => a - b),
-    Array.from({ length: processes }, (_, at) => at + 1),
-  );
-});
+    t.deepEqual(
+      counts.sort((a, b) => a - b),
+      Array.from({ length: processes }, (_, at) => at + 1),
+    );
+  },
+);
 
 for (const [what, spoil] of [
   ['is lost', (path: string) => renameSync(path, `${path}-gone`)],

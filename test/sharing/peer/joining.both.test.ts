@@ -1,4 +1,7 @@
-/** Who may join a store, and what those hear who may not. */
+/**
+ * Tests opening a store with `shared: true`. The first process becomes the host, and later ones
+ * join it as clients if their options are compatible.
+ */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,61 +15,70 @@ import { pretend } from '../../support/pretence.js';
 import { soak, test } from '../../support/soak.js';
 import { machineOf } from './puppet.js';
 
-test.serial('a second call joins the store, and is rejected if an option differs', async (t) => {
-  const machine = machineOf(t, { size: 1, codec: 'json' });
-  const host = await machine.open();
-  const guest = await machine.open({ size: undefined, codec: undefined });
+test.serial(
+  "a second openStore() joins as a client, and is rejected if its options conflict with the host's",
+  async (t) => {
+    const machine = machineOf(t, { size: 1, codec: 'json' });
+    const host = await machine.open();
+    const guest = await machine.open({ size: undefined, codec: undefined });
 
-  await guest.set('a', { date: '1970' });
+    await guest.set('a', { date: '1970' });
 
-  t.deepEqual([host.isHost, guest.isHost], [true, false]);
-  t.deepEqual(await host.get('a'), { date: '1970' });
-  t.deepEqual(host.peek('a'), { date: '1970' });
-  t.throws(() => guest.peek('a'), { code: 'RAFT_TRY_GET', message: /another process/ });
-  t.is(statSync(join(machine.dataDir, '.sockets')).mode & 0o777, 0o700);
-  const others = [
-    ['nodes', { size: 3 }],
-    ['codec', { codec: 'balsa' }],
-    ['syncPolicy', { syncPolicy: 'none' }],
-    ['outstandingMax', { outstandingMax: 10 }],
-    ['machines', { machines: { jobs: new URL('file:///jobs.js') } }],
-  ] as const;
-  for (const [option, options] of others) {
-    const error = await t.throwsAsync(machine.open(options));
-    t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option } });
-  }
-  await Promise.all([guest.close(), host.close()]);
-  t.deepEqual(readdirSync(machine.dataDir), ['n1']);
-});
+    t.deepEqual([host.isHost, guest.isHost], [true, false]);
+    t.deepEqual(await host.get('a'), { date: '1970' });
+    t.deepEqual(host.peek('a'), { date: '1970' });
+    t.throws(() => guest.peek('a'), { code: 'RAFT_TRY_GET', message: /another process/ });
+    t.is(statSync(join(machine.dataDir, '.sockets')).mode & 0o777, 0o700);
+    const others = [
+      ['nodes', { size: 3 }],
+      ['codec', { codec: 'balsa' }],
+      ['syncPolicy', { syncPolicy: 'none' }],
+      ['outstandingMax', { outstandingMax: 10 }],
+      ['machines', { machines: { jobs: new URL('file:///jobs.js') } }],
+    ] as const;
+    for (const [option, options] of others) {
+      const error = await t.throwsAsync(machine.open(options));
+      t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option } });
+    }
+    await Promise.all([guest.close(), host.close()]);
+    t.deepEqual(readdirSync(machine.dataDir), ['n1']);
+  },
+);
 
-test.serial('shared and private do not mix, and both errors name the option @slow', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  const refusal = { code: 'RAFT_STORAGE_LOCKED', message: /shared: true/ };
+test.serial(
+  'shared and non-shared opens of one directory reject each other, with an error that mentions shared: true @slow',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    const refusal = { code: 'RAFT_STORAGE_LOCKED', message: /shared: true/ };
 
-  const own = await machine.open({ shared: false });
-  await t.throwsAsync(machine.open(), refusal);
-  await own.close();
+    const own = await machine.open({ shared: false });
+    await t.throwsAsync(machine.open(), refusal);
+    await own.close();
 
-  await machine.open();
-  await t.throwsAsync(machine.open({ shared: false }), refusal);
-});
+    await machine.open();
+    await t.throwsAsync(machine.open({ shared: false }), refusal);
+  },
+);
 
-test.serial('options that cannot be shared are rejected, and nothing is created', async (t) => {
-  const { dataDir, open } = machineOf(t);
-  const wrong = [
-    () => openStore({ shared: true }),
-    () => open({ shared: 'yes' }),
-    () => open({ autostart: false }),
-    () => open({ restoreFrom: 'backup' }),
-    () => createCluster({ dataDir, shared: true }),
-  ];
+test.serial(
+  'invalid uses of the shared option are rejected, and no directory is created',
+  async (t) => {
+    const { dataDir, open } = machineOf(t);
+    const wrong = [
+      () => openStore({ shared: true }),
+      () => open({ shared: 'yes' }),
+      () => open({ autostart: false }),
+      () => open({ restoreFrom: 'backup' }),
+      () => createCluster({ dataDir, shared: true }),
+    ];
 
-  for (const call of wrong) t.is(await codeOf(call), 'RAFT_INVALID_OPTION');
+    for (const call of wrong) t.is(await codeOf(call), 'RAFT_INVALID_OPTION');
 
-  t.false(existsSync(dataDir));
-});
+    t.false(existsSync(dataDir));
+  },
+);
 
-soak('a start that fails leaves no directory', async (t) => {
+soak('a shared store whose first start fails leaves no directory behind', async (t) => {
   const { dataDir, open } = machineOf(t);
 
   const opening = open({ machines: { jobs: new URL('./nowhere.js', import.meta.url) } });
@@ -87,7 +99,7 @@ soak('processes that start concurrently on a new directory have exactly one host
 });
 
 for (const platform of ['linux', 'darwin'] as const) {
-  soak(`a path far longer than the address of a socket works, as on ${platform}`, async (t) => {
+  soak(`a dataDir far longer than the socket path limit works (${platform})`, async (t) => {
     const machine = machineOf(t, { size: 1 });
     const dataDir = join(machine.dataDir, 'é'.repeat(100), 'long path '.repeat(20));
     pretend(t, platformOf(platform));
@@ -101,20 +113,23 @@ for (const platform of ['linux', 'darwin'] as const) {
   });
 }
 
-soak('nodes on several disks are shared, too', async (t) => {
-  const machine = machineOf(t);
-  const dataDir = Object.fromEntries(
-    ['n1', 'n2', 'n3'].map((id) => [id, `${machine.dataDir}-${id}`]),
-  );
-  const host = await machine.fork({ dataDir });
-  const guest = await machine.open({ dataDir, nodes: ['n3', 'n1', 'n2'] });
-  await guest.set('a', 1);
+soak(
+  'a store with a separate path for each node can be shared, and survives a host failover',
+  async (t) => {
+    const machine = machineOf(t);
+    const dataDir = Object.fromEntries(
+      ['n1', 'n2', 'n3'].map((id) => [id, `${machine.dataDir}-${id}`]),
+    );
+    const host = await machine.fork({ dataDir });
+    const guest = await machine.open({ dataDir, nodes: ['n3', 'n1', 'n2'] });
+    await guest.set('a', 1);
 
-  await host.kill();
+    await host.kill();
 
-  t.is(await guest.increment('a'), 2);
-  t.is(await guest.get('a', { node: 'n1' }), 2);
-});
+    t.is(await guest.increment('a'), 2);
+    t.is(await guest.get('a', { node: 'n1' }), 2);
+  },
+);
 
 soak('custom state machines serve all processes, even after a host failover', async (t) => {
   const pile = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
@@ -130,21 +145,24 @@ soak('custom state machines serve all processes, even after a host failover', as
   t.is(await guest.machine('pile').query(null), 5);
 });
 
-soak('a process that exits without a close leaves a directory that can be copied', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  const host = await machine.fork();
-  await host.run((store) => store.lock('a', { ttlMs: 3_600_000 }).then(() => undefined));
-  void host.run(() => process.exit());
-  await new Promise((resolve) => host.child.once('exit', resolve));
+soak(
+  'a process that exits without close() leaves a directory whose copy opens with its lock released',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    const host = await machine.fork();
+    await host.run((store) => store.lock('a', { ttlMs: 3_600_000 }).then(() => undefined));
+    void host.run(() => process.exit());
+    await new Promise((resolve) => host.child.once('exit', resolve));
 
-  cpSync(machine.dataDir, `${machine.dataDir}-copy`, { recursive: true });
+    cpSync(machine.dataDir, `${machine.dataDir}-copy`, { recursive: true });
 
-  const store = await machine.open({ dataDir: `${machine.dataDir}-copy` });
-  t.is((await store.lock('a', { timeoutMs: 60_000 })).name, 'a');
-});
+    const store = await machine.open({ dataDir: `${machine.dataDir}-copy` });
+    t.is((await store.lock('a', { timeoutMs: 60_000 })).name, 'a');
+  },
+);
 
 soak(
-  'a store whose data was replaced reports it, and does not bootstrap a new cluster',
+  'a client whose directory was replaced fails with RAFT_STORAGE_LOST instead of using the new store',
   async (t) => {
     const machine = machineOf(t, { size: 1 });
     const host = await machine.fork();
@@ -162,15 +180,18 @@ soak(
   },
 );
 
-soak('a cluster that is not shared warns once in a worker of node:cluster', async (t) => {
-  const { dataDir } = machineOf(t);
-  const file = fileURLToPath(new URL('./fixtures/cluster-worker.js', import.meta.url));
-  const warningsOf = async (kind: string): Promise<number> => {
-    const { stderr } = await promisify(execFile)(process.execPath, [file, kind, dataDir], {
-      cwd: dirname(dataDir),
-    });
-    return stderr.split('[BALSA_NOT_SHARED]').length - 1;
-  };
+soak(
+  'a store that is not shared emits BALSA_NOT_SHARED once in a node:cluster worker',
+  async (t) => {
+    const { dataDir } = machineOf(t);
+    const file = fileURLToPath(new URL('./fixtures/cluster-worker.js', import.meta.url));
+    const warningsOf = async (kind: string): Promise<number> => {
+      const { stderr } = await promisify(execFile)(process.execPath, [file, kind, dataDir], {
+        cwd: dirname(dataDir),
+      });
+      return stderr.split('[BALSA_NOT_SHARED]').length - 1;
+    };
 
-  t.deepEqual([await warningsOf('private'), await warningsOf('shared')], [1, 0]);
-});
+    t.deepEqual([await warningsOf('private'), await warningsOf('shared')], [1, 0]);
+  },
+);

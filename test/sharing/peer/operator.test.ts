@@ -1,4 +1,7 @@
-/** An operator joins any cluster with a directory, and stands in no program's way. */
+/**
+ * Tests `openAsOperator()`, with which CLI commands open a data directory without ever keeping an
+ * application from starting.
+ */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -7,7 +10,7 @@ import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { openStore } from '../../../src/open-store.js';
 import { directoryOf } from '../../support/directory.js';
 
-test('an operator opens a closed directory, gives it up to a program, and keeps its lock', async (t) => {
+test('an operator hosts a closed directory, hands it over to an application, and keeps its lock and watch', async (t) => {
   const dataDir = directoryOf(t);
   const options = { dataDir, requestTimeoutMs: 60_000 };
   await (await createCluster({ ...options, size: 1 })).close();
@@ -27,17 +30,20 @@ test('an operator opens a closed directory, gives it up to a program, and keeps 
   t.deepEqual(readdirSync(dataDir), ['n1']);
 });
 
-test.serial('an operator reaches nodes on several disks through any of them @slow', async (t) => {
-  const root = directoryOf(t);
-  const dataDir = { n1: join(root, 'one'), n2: join(root, 'other') };
-  const store = await openStore({ dataDir, size: 2, shared: true, requestTimeoutMs: 60_000 });
-  await store.set('a', 1);
+test.serial(
+  'an operator can open a store with a path for each node through any one of those paths @slow',
+  async (t) => {
+    const root = directoryOf(t);
+    const dataDir = { n1: join(root, 'one'), n2: join(root, 'other') };
+    const store = await openStore({ dataDir, size: 2, shared: true, requestTimeoutMs: 60_000 });
+    await store.set('a', 1);
 
-  const operator = await openAsOperator(dataDir.n2, { timeoutMs: 60_000 });
+    const operator = await openAsOperator(dataDir.n2, { timeoutMs: 60_000 });
 
-  t.is(await operator.store.get('a'), 1);
-  await operator.close();
-  await store.close();
-  await using later = await openAsOperator(dataDir.n1, { timeoutMs: 60_000 });
-  t.is(await later.store.get('a'), 1);
-});
+    t.is(await operator.store.get('a'), 1);
+    await operator.close();
+    await store.close();
+    await using later = await openAsOperator(dataDir.n1, { timeoutMs: 60_000 });
+    t.is(await later.store.get('a'), 1);
+  },
+);

@@ -1,4 +1,7 @@
-/** Other processes with a shared store, which a test tells what to do. */
+/**
+ * Helpers for shared store tests. A `Puppet` is a child process that runs functions for the test,
+ * and a `Machine` is a data directory together with the processes that use it.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,7 +13,10 @@ import { type OpenOptions, openStore, type SharedStore } from '../../../src/open
 
 export interface Puppet {
   readonly child: ChildProcess;
-  /** Runs a function there. It sees no variable of the test, but `kept` stays between calls. */
+  /**
+   * Runs a function in the child. It cannot see the test's variables, but `kept` persists between
+   * calls.
+   */
   run<T>(work: (store: SharedStore, kept, ...args) => T, ...args: unknown[]): Promise<Awaited<T>>;
   kill(): Promise<void>;
 }
@@ -23,7 +29,7 @@ export interface Machine {
   fork(options?: OpenOptions): Promise<Puppet>;
 }
 
-/** A directory, and the stores and processes that use it. They end with the test. */
+/** Creates a data directory. The stores and processes that use it are closed when the test ends. */
 export function machineOf(t: ExecutionContext, common: OpenOptions = {}): Machine {
   const root = mkdtempSync(join(tmpdir(), 'balsa-test-'));
   const dataDir = join(root, 'data');

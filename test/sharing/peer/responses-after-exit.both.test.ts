@@ -1,4 +1,7 @@
-/** The answers of real processes end with them. An export shows which ones the nodes keep. */
+/**
+ * Tests that the responses which nodes store for a process's retries are freed when that process
+ * ends. An export shows which responses the nodes still keep.
+ */
 import { readFileSync, rmSync } from 'node:fs';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
@@ -6,7 +9,9 @@ import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
 import { machineOf } from './puppet.js';
 
-/** The answer is too short to be confirmed before the next write. */
+/**
+ * Leaves a stored response, which is too small for the client to acknowledge before its next write.
+ */
 async function leaveAnswer(store): Promise<void> {
   const value = 'the kept value'.padEnd(5_000);
   await store.set('long', value, { ifAbsent: true });
@@ -28,7 +33,7 @@ const ends = {
 for (const [how, end] of Object.entries(ends)) {
   for (const who of ['guest', 'host']) {
     soak(
-      `a ${who} that ${how} leaves no stored response, and a frozen client process keeps its own`,
+      `a ${who} process that ${how} leaves no stored response, while a frozen client process keeps its own`,
       async (t) => {
         const machine = machineOf(t, { size: 1 });
         const host = who === 'host' ? await machine.fork() : undefined;
@@ -47,19 +52,16 @@ for (const [how, end] of Object.entries(ends)) {
     );
   }
 
-  soak(
-    `the only process of a store ${how}, and the next start frees its stored responses`,
-    async (t) => {
-      const machine = machineOf(t);
-      const first = await machine.fork();
-      await first.run(leaveAnswer);
+  soak(`if a store's only process ${how}, the next start frees its stored responses`, async (t) => {
+    const machine = machineOf(t);
+    const first = await machine.fork();
+    await first.run(leaveAnswer);
 
-      await end(first);
-      const store = await machine.open();
+    await end(first);
+    const store = await machine.open();
 
-      t.true(await until(async () => store.isHost && (await keptAnswers(machine)) === 0));
-    },
-  );
+    t.true(await until(async () => store.isHost && (await keptAnswers(machine)) === 0));
+  });
 }
 
 test.serial(

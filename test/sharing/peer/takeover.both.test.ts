@@ -1,4 +1,7 @@
-/** The host ends, freezes or is busy, and the other processes go on. */
+/**
+ * Tests host failover in a shared store: what client processes see when the host exits, is killed,
+ * frozen or busy. The gateway is the part of the host that serves their sockets.
+ */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../../src/base/time/clock.js';
@@ -19,35 +22,38 @@ const ends: Record<string, (host: Puppet) => Promise<unknown>> = {
 
 for (const [how, end] of Object.entries(ends)) {
   const register = how === 'is killed' ? test.serial : soak;
-  register(`when the host ${how}, writes are done once, and watches and locks go on`, async (t) => {
-    const machine = machineOf(t);
-    const host = await machine.fork();
-    const [one, other] = [await machine.open(), await machine.open()];
-    await host.run((store, _, ttlMs) => store.lock('host', { ttlMs }).then(() => {}), hourMs);
-    const held = await one.lock('held', { ttlMs: 1 });
-    const lease = await other.lease({ ttlMs: 1 });
-    await other.set('leased', 1, { leaseId: lease.id });
-    const waiting = [other.lock('held'), other.lock('host')];
-    const changes = other.watch({ prefix: 'n' });
-    const count = async (store: typeof one): Promise<void> => {
-      for (let left = 50; left > 0; left -= 1) {
-        if ((await store.increment('n')) === 100) void end(host);
-      }
-    };
+  register(
+    `when the host ${how}, each write is applied once, and watches and locks survive`,
+    async (t) => {
+      const machine = machineOf(t);
+      const host = await machine.fork();
+      const [one, other] = [await machine.open(), await machine.open()];
+      await host.run((store, _, ttlMs) => store.lock('host', { ttlMs }).then(() => {}), hourMs);
+      const held = await one.lock('held', { ttlMs: 1 });
+      const lease = await other.lease({ ttlMs: 1 });
+      await other.set('leased', 1, { leaseId: lease.id });
+      const waiting = [other.lock('held'), other.lock('host')];
+      const changes = other.watch({ prefix: 'n' });
+      const count = async (store: typeof one): Promise<void> => {
+        for (let left = 50; left > 0; left -= 1) {
+          if ((await store.increment('n')) === 100) void end(host);
+        }
+      };
 
-    await Promise.all([one, other, one, other, one, other].map(count));
-    await waiting[1];
-    await one.set('n/end', 0);
+      await Promise.all([one, other, one, other, one, other].map(count));
+      await waiting[1];
+      await one.set('n/end', 0);
 
-    const expected = Array.from({ length: 300 }, (_, at) => `n=${at + 1}`);
-    t.deepEqual((await upTo(changes, 'n/end')).map(inShort), [...expected, 'n/end=0']);
-    await until(() => one.isHost || other.isHost);
-    t.not(one.isHost, other.isHost);
-    t.is(await one.get('leased'), 1);
-    t.like((await one.locks())[0], { name: 'held', token: held.token, waiters: 1 });
-    await held.release();
-    t.true((await waiting[0]).token > held.token);
-  });
+      const expected = Array.from({ length: 300 }, (_, at) => `n=${at + 1}`);
+      t.deepEqual((await upTo(changes, 'n/end')).map(inShort), [...expected, 'n/end=0']);
+      await until(() => one.isHost || other.isHost);
+      t.not(one.isHost, other.isHost);
+      t.is(await one.get('leased'), 1);
+      t.like((await one.locks())[0], { name: 'held', token: held.token, waiters: 1 });
+      await held.release();
+      t.true((await waiting[0]).token > held.token);
+    },
+  );
 }
 
 soak(
@@ -135,48 +141,54 @@ soak(
   },
 );
 
-soak('a frozen host keeps the directory, and calls end with honest outcomes', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  const host = await machine.fork();
-  const guest = await machine.open();
-  await guest.set('n', 0);
-  host.child.kill('SIGSTOP');
-  // The signal takes a moment.
-  await until(() =>
-    guest.get('n', { timeoutMs: 200 }).then(
-      () => false,
-      () => true,
-    ),
-  );
+soak(
+  'a frozen host is not replaced, and a write to it times out with an unknown outcome that settle() resolves',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    const host = await machine.fork();
+    const guest = await machine.open();
+    await guest.set('n', 0);
+    host.child.kill('SIGSTOP');
+    // The signal takes a moment.
+    await until(() =>
+      guest.get('n', { timeoutMs: 200 }).then(
+        () => false,
+        () => true,
+      ),
+    );
 
-  const error = await t.throwsAsync(guest.increment('n', 1, { timeoutMs: 200 }));
-  await t.throwsAsync(machine.open({ requestTimeoutMs: 100 }), { code: 'RAFT_TIMEOUT' });
+    const error = await t.throwsAsync(guest.increment('n', 1, { timeoutMs: 200 }));
+    await t.throwsAsync(machine.open({ requestTimeoutMs: 100 }), { code: 'RAFT_TIMEOUT' });
 
-  t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'unknown' } });
-  t.false(guest.isHost);
-  host.child.kill('SIGCONT');
-  t.is((await error.settle()).done, (await guest.get('n')) === 1);
-  t.true(await host.run((store) => store.isHost));
-});
+    t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'unknown' } });
+    t.false(guest.isHost);
+    host.child.kill('SIGCONT');
+    t.is((await error.settle()).done, (await guest.get('n')) === 1);
+    t.true(await host.run((store) => store.isHost));
+  },
+);
 
-soak('a host whose thread is blocked serves the others, and lets new ones in', async (t) => {
-  const machine = machineOf(t);
-  const host = await machine.fork();
-  await host.run(() => {
-    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
-  });
+soak(
+  'a host whose main thread is blocked still serves client processes and accepts new ones',
+  async (t) => {
+    const machine = machineOf(t);
+    const host = await machine.fork();
+    await host.run(() => {
+      setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
+    });
 
-  const [one, other] = [await machine.open(), await machine.open()];
-  const changes = other.watch('a');
-  const lock = await one.lock('a');
-  const waiting = other.lock('a');
-  await one.transaction(async (tx) => tx.set('a', ((await tx.get('a')) ?? 0) + 1));
-  await lock.release();
+    const [one, other] = [await machine.open(), await machine.open()];
+    const changes = other.watch('a');
+    const lock = await one.lock('a');
+    const waiting = other.lock('a');
+    await one.transaction(async (tx) => tx.set('a', ((await tx.get('a')) ?? 0) + 1));
+    await lock.release();
 
-  await (await waiting).release();
-  t.is(inShort((await changes.next()).value), 'a=1');
-  t.deepEqual(await all(other.keys({})), ['a']);
-});
+    await (await waiting).release();
+    t.is(inShort((await changes.next()).value), 'a=1');
+    t.deepEqual(await all(other.keys({})), ['a']);
+  },
+);
 
 soak(
   'responses that arrived while the thread was busy past their timeout are accepted',
@@ -197,29 +209,32 @@ soak(
   },
 );
 
-soak('a watch starts at the time of its call, although the host receives it later', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  const first = await machine.fork();
-  const guest = await machine.open();
-  await first.run((store) => store.set('a', 'before'));
-  const changes = guest.watch('a');
-  await first.run((store) => store.set('a', 'after'));
-  t.is(inShort((await changes.next()).value), 'a=after');
+soak(
+  'a watch starts at the time of its call, even though the host receives it later',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    const first = await machine.fork();
+    const guest = await machine.open();
+    await first.run((store) => store.set('a', 'before'));
+    const changes = guest.watch('a');
+    await first.run((store) => store.set('a', 'after'));
+    t.is(inShort((await changes.next()).value), 'a=after');
 
-  // It has not heard of this write when the host ends.
-  await changes.return?.();
-  const { revision } = await first.run((store) => store.set('b', 'before'));
-  // The next host knows the time of that write only to within a tick (`RevisionFinder`).
-  const surelyLaterMs = systemClock.nowMs() + resolveOptions({}).tickMs;
-  await until(() => systemClock.nowMs() > surelyLaterMs);
-  await first.kill();
-  const later = guest.watch('b');
-  await guest.set('b', 'after');
+    // The client has not seen this write when the host dies.
+    await changes.return?.();
+    const { revision } = await first.run((store) => store.set('b', 'before'));
+    // The next host knows the time of that write only to within a tick (`RevisionFinder`).
+    const surelyLaterMs = systemClock.nowMs() + resolveOptions({}).tickMs;
+    await until(() => systemClock.nowMs() > surelyLaterMs);
+    await first.kill();
+    const later = guest.watch('b');
+    await guest.set('b', 'after');
 
-  t.like((await later.next()).value, { revision: revision + 1 });
-});
+    t.like((await later.next()).value, { revision: revision + 1 });
+  },
+);
 
-soak('a gateway that dies is replaced, and its clients lose nothing', async (t) => {
+soak('a crashed gateway is restarted, and its clients lose no write or watch event', async (t) => {
   const machine = machineOf(t);
   const options = resolveOptions({ dataDir: machine.dataDir, requestTimeoutMs: 60_000 });
   const assembly = new Assembly(options, () => undefined, 'shared');

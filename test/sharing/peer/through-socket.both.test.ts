@@ -1,4 +1,7 @@
-/** A shared store keeps all promises of `Store` through the socket. */
+/**
+ * Tests a client of a shared store, which talks to the host through a socket, against the
+ * conformance suite for `Store`.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

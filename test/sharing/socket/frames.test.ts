@@ -1,4 +1,7 @@
-/** Frames on a socket come out as they went in, and a damaged stream does no harm. */
+/**
+ * Tests the wire format of a shared store's sockets: frames, corrupted streams, and notices (JSON
+ * control messages such as the handshake).
+ */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import fc from 'fast-check';
@@ -57,7 +60,7 @@ function framesIn(stream: Buffer, cuts: number[], reader: FrameReader): unknown[
   return frames;
 }
 
-test('the frames of a socket are read as they were written, wherever the stream is cut @slow', (t) => {
+test('frames are read back exactly as written, however the stream is split into chunks @slow', (t) => {
   const property = fc.property(fc.array(anyFrame), anyCuts, (frames, cuts) => {
     const reader = new FrameReader(20_000);
     const written = frames.map((frame) => ({ ...frame }));
@@ -68,7 +71,7 @@ test('the frames of a socket are read as they were written, wherever the stream 
   fc.assert(property, runs);
 });
 
-test('a damaged stream gives frames within the limit or one error, in bounded memory @slow', (t) => {
+test('a corrupted stream yields frames within the size limit or RAFT_VALUE_TOO_LARGE, in bounded memory @slow', (t) => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 200 });
   const ends = { read: 0, refused: 0 };
   const property = fc.property(fc.array(anyFrame), damage, anyCuts, (frames, bytes, cuts) => {
@@ -93,7 +96,7 @@ test('a damaged stream gives frames within the limit or one error, in bounded me
   t.true(ends.read > 20 && ends.refused > 20);
 });
 
-test('a writer does not touch bytes that its socket still has to send', (t) => {
+test('a writer does not overwrite bytes that its socket has yet to send', (t) => {
   const written: { bytes: Buffer; done: () => void }[] = [];
   const socket = {
     writableLength: 0,
@@ -120,7 +123,7 @@ test('a writer does not touch bytes that its socket still has to send', (t) => {
   t.is(rooms, 1);
 });
 
-test('a notice must be an object with a kind, and another version or cluster is rejected', (t) => {
+test('a malformed notice is rejected, as is a handshake with an incompatible protocol or another cluster id', (t) => {
   for (const text of ['', '{', 'null', '[]', '{"kind":1}']) {
     const bytes = Buffer.from(text);
     t.throws(() => readNotice({ bytes, start: 0, end: bytes.length }), {

@@ -1,4 +1,7 @@
-/** The named pipes of Windows. On Linux, the name of a pipe is a socket in the working directory. */
+/**
+ * Tests authentication on the named pipes that a shared store uses on Windows. The test simulates
+ * Windows on Linux, where a pipe's name becomes a socket in the working directory.
+ */
 import { execFile } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -8,7 +11,7 @@ import test from 'ava';
 import { directoryOf } from '../../support/directory.js';
 import { hangMs } from '../../support/hang.js';
 
-/** A copy of the package in which all threads take the system for Windows. */
+/** Copies the package, patched so that every thread believes that it runs on Windows. */
 function copyForWindows(to: string): void {
   cpSync('lib', join(to, 'lib'), { recursive: true, filter: (path) => !/\.(map|ts)$/.test(path) });
   cpSync('package.json', join(to, 'package.json'));
@@ -20,7 +23,7 @@ function copyForWindows(to: string): void {
   }
 }
 
-test('both ends of a named pipe must have read the directory @slow', async (t) => {
+test('a client or host that does not know the secret in the data directory gets RAFT_ACCESS_DENIED @slow', async (t) => {
   const cwd = directoryOf(t);
   copyForWindows(cwd);
   const program = fileURLToPath(new URL('fixtures/on-pipes.js', import.meta.url));

@@ -1,4 +1,7 @@
-/** The list of hosts that peers carry on, and the takeovers that follow from it. */
+/**
+ * Tests the list of past hosts that a shared store's processes pass on to each other, and the host
+ * failovers (takeovers) that are derived from it.
+ */
 import test from 'ava';
 import { mergeHosts, takeoversOf } from '../../../src/sharing/socket/presence.js';
 
@@ -25,7 +28,7 @@ test('a host failover records its cause, and lasts from the first loss until the
   t.deepEqual(takeoversOf(hosts.slice(2, 3)), [{ host: run(3), cause: 'crash' }]);
 });
 
-test('the lists of several peers add up, in any order, and the earliest loss counts', (t) => {
+test("merging several processes' host lists gives the same result in any order, and keeps the earliest loss time", (t) => {
   const present = host(2, { readyAt: 2_100 });
   const lists = [
     [host(1, { lostAt: 1_950, followsCrash: true })],

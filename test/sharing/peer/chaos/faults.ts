@@ -1,4 +1,6 @@
-/** What happens to the processes of a run. Each fault begins while all of them work. */
+/**
+ * The faults that a chaos run applies to its processes. Each starts while all of them are working.
+ */
 
 import type { Prng } from '../../../../src/base/prng.js';
 import { sleep, systemClock } from '../../../../src/base/time/clock.js';
@@ -8,7 +10,7 @@ export interface Scene {
   readonly processes: Processes;
   readonly prng: Prng;
   readonly host: Member;
-  /** Two of the others. */
+  /** `guest` and `other` are two of the client processes. */
   readonly guest: Member;
   readonly other: Member;
 }
@@ -21,9 +23,9 @@ export interface Fault {
 
 const ends: readonly End[] = ['kill', 'close', 'exit'];
 
-/** The calls of the workloads have 700 ms, so these outlast a long freeze. */
+/** The workloads' calls time out after 700 ms, so this freeze outlasts them. */
 const longMs = { min: 800, max: 1_200 };
-/** About the time of a takeover. */
+/** Roughly the duration of a host failover. */
 const shortMs = { min: 0, max: 400 };
 
 function pause(prng: Prng, { min, max }: typeof longMs): Promise<unknown> {

@@ -1,4 +1,7 @@
-/** Joins the journals of a run to one history, and finds what the checker does not look for. */
+/**
+ * Merges the journals of a chaos run into one history, and checks the properties that the
+ * linearizability checker does not cover.
+ */
 import type { HistoryEvent } from '../../../../src/lab/check/event.js';
 import { type Operation, operationsOf } from '../../../../src/lab/check/operation.js';
 import { lifelongWatch } from './journal.js';
@@ -29,8 +32,8 @@ export function historyOf(lives: readonly Life[]): Operation[] {
 type Holding = Pick<HistoryEvent, 'op' | 'key' | 'value' | 'client'>;
 
 /**
- * The calls that would end what a process has left. They begin with its end. So the checker refuses
- * a lease or a lock that ends while its process lives.
+ * Returns calls that release what a process left behind. They start when the process ends, so the
+ * checker rejects a lease or lock that expires while its process is alive.
  */
 function holdingsOf(events: readonly HistoryEvent[]): Holding[] {
   const open = new Map<string, Holding>();
@@ -45,7 +48,7 @@ function holdingsOf(events: readonly HistoryEvent[]): Holding[] {
   return [...open.values()];
 }
 
-/** Each lifelong watch has to have a piece of what all have seen: no gap, and no repeat. */
+/** Checks that each process's watch saw a contiguous run of changes, without gaps or duplicates. */
 export function watchProblems(lives: readonly Life[]): string[] {
   const seen = lives.map(({ notes }) =>
     notes.flatMap((note) => {
@@ -62,7 +65,7 @@ export function watchProblems(lives: readonly Life[]): string[] {
   });
 }
 
-/** The hosts in their order. Each was one from `since` at least until `endedAt`. */
+/** Lists the hosts in order. Each was the host from `since` until at least `endedAt`. */
 export function hostsOf(lives: readonly Life[]): (Life & { readonly since: number })[] {
   const hosts = lives.flatMap((life) =>
     life.notes.flatMap((note) => (note.kind === 'host' ? { ...life, since: note.time } : [])),

@@ -1,6 +1,6 @@
 /**
- * What a process of a run writes down. Each line is in its file before the process goes on, so a
- * call is there even if the process is killed while it makes it.
+ * The journal file of a process in a chaos run. Each line is written synchronously, so that a call
+ * is recorded even if the process is killed while making it.
  */
 import { readFileSync } from 'node:fs';
 import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
@@ -25,14 +25,14 @@ export type Note =
   /** Each `source` numbers the processes of the history by itself. */
   | { readonly kind: 'event'; readonly source: string; readonly event: HistoryEvent }
   | { readonly kind: 'host'; readonly time: number }
-  /** So many increments of its own counters are acknowledged. */
+  /** The number of increments of its own counters that were acknowledged. */
   | { readonly kind: 'counted'; readonly count: number }
   | { readonly kind: 'problem'; readonly text: string };
 
 /** What a process sends. `round`: a round of increments is acknowledged. */
 export type Report = 'host' | 'round';
 
-/** So many increments of one counter are under way at once. */
+/** The number of concurrent increments of one counter. */
 export const roundSize = 8;
 
 /** The source of the watch that a process keeps for all its life. */
@@ -47,7 +47,7 @@ export function timeSince(origin: string): number {
   return Number(process.hrtime.bigint() - BigInt(origin));
 }
 
-/** A kill may have cut the last line. Then the process has not acted on it. */
+/** Reads a journal. A kill may have truncated the last line, in which case it was not acted on. */
 export function readJournal(path: string): Note[] {
   const lines = readFileSync(path, 'utf8').split('\n');
   return lines.slice(0, -1).map((line) => JSON.parse(line));

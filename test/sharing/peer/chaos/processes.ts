@@ -1,4 +1,4 @@
-/** The processes of a run, and what can be done to them. */
+/** Starts, freezes and stops the processes of a chaos run. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ export interface Member {
   readonly child: ChildProcess;
   readonly exited: Promise<unknown>;
   isHost: boolean;
-  /** Absent while it runs. */
+  /** When the process was frozen, or `undefined` while it is running. */
   frozenAt?: number | undefined;
   /** Its acknowledged rounds of increments. */
   rounds: number;
@@ -20,14 +20,14 @@ export interface Member {
   endedAt?: number;
 }
 
-/** What a process has left behind. */
+/** The record of a process that has exited. */
 export interface Life {
   readonly id: number;
   readonly endedAt: number;
   readonly notes: readonly Note[];
 }
 
-/** A time for which a host stood still, on the clock of the history. */
+/** An interval during which a host was frozen, on the history's clock. */
 export interface Freeze {
   readonly id: number;
   readonly from: number;
@@ -39,7 +39,7 @@ const waitMsMax = 90_000;
 const program = new URL('../fixtures/chaos-process.js', import.meta.url);
 
 export class Processes {
-  /** Those that ended with a thaw. */
+  /** The freezes after which the host was resumed. */
   readonly hostFreezes: Freeze[] = [];
   readonly #all: Member[] = [];
   readonly #folder: string;
@@ -57,7 +57,7 @@ export class Processes {
     return this.#all.filter(({ endedAt }) => endedAt === undefined);
   }
 
-  /** Call it when all have ended. */
+  /** The records of all processes. Read this only after they have exited. */
   get lives(): Life[] {
     return this.#all.map(({ id, endedAt = 0 }) => {
       return { id, endedAt, notes: readJournal(this.#journalOf(id)) };

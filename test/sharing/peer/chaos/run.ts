@@ -1,4 +1,7 @@
-/** One run: processes work on a shared store, suffer faults, and are judged. */
+/**
+ * Performs one chaos run: processes work on a shared store under faults, and their history is
+ * checked.
+ */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { Prng } from '../../../../src/base/prng.js';
@@ -86,7 +89,7 @@ async function hurt(t: ExecutionContext, processes: Processes, plan: Plan): Prom
   }
 }
 
-/** The leases and locks of the dead end, and those of the living stay. */
+/** Checks that dead processes lose their leases and locks, and that live ones keep theirs. */
 async function checkHoldings(
   t: ExecutionContext,
   store: Client,
