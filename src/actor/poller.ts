@@ -1,17 +1,21 @@
 /**
- * Polls for work for a moment before a thread blocks, because waking a sleeping core takes longer
- * than a node needs to handle a message.
+ * Busy-polls for work for up to `pollMs` before a thread blocks, because waking a sleeping core
+ * takes longer than a node needs to handle a message.
  *
- * Polling in vain wastes CPU time, and on a busy machine it keeps the core from the very thread that
- * would send the message. Each failure therefore adds to a debt, and each success repays half as
- * much. A small debt is free. Beyond that, every failure skips exponentially more polls, up to 256.
+ * Unsuccessful polling wastes CPU time, and on a busy machine it takes the core away from the
+ * thread that would send the message. The poller therefore backs off. Each failed poll increases a
+ * counter, the _debt_, and each successful one reduces it by half as much. Above a threshold, every
+ * failure causes exponentially more of the following polls to be skipped, up to 256.
  */
 import { monotonicMs } from '../base/time/thread-time.js';
 
 const pollMs = 0.1;
 /** Reading the clock costs more than a check for work. */
 const checksPerClockReading = 20;
-/** `free` is the debt from which polls are skipped. Their number doubles every `perDoubling`. */
+/**
+ * Polls are skipped once the debt reaches `free`. The number of skipped polls doubles each time the
+ * debt grows by `perDoubling`.
+ */
 const debts = { perFailure: 2, perSuccess: 1, free: 12, perDoubling: 4, highest: 40 } as const;
 
 export class Poller {
@@ -28,7 +32,8 @@ export class Poller {
 
   /** Returns true as soon as there is work, or false if the thread should block instead. */
   poll(): boolean {
-    // Work that is already there says nothing about whether polling pays.
+    // Work that is already waiting does not show whether polling is useful, so leave the debt
+    // alone.
     if (this.#hasWork()) return true;
     if (this.#pollsToSkip > 0) {
       this.#pollsToSkip -= 1;

@@ -66,7 +66,10 @@ export interface RunningActorOptions {
   exit(reason?: Error): void;
 }
 
-/** How long an actor that exits normally waits for requesters to make room for its responses. */
+/**
+ * How long an actor that exits normally waits for requesters to free buffer space for its
+ * responses.
+ */
 const lingerMsMax = 5_000;
 
 /** The links, mailbox, monitors and lifecycle of one incarnation of an actor. */
@@ -222,7 +225,10 @@ export class RunningActor implements ActorContext {
     return Object.fromEntries(pausable);
   }
 
-  /** Calls one of the behavior's control methods. Once it has run, the call is not `rejected`. */
+  /**
+   * Calls one of the behavior's control methods. If the method throws a `RaftError`, the outcome is
+   * changed to `unknown`, because the method has run. `relaysOutcomes` turns that off.
+   */
   async #callControl(method: string, args: unknown[]): Promise<unknown> {
     const { control = {}, relaysOutcomes } = this.#behavior ?? {};
     try {

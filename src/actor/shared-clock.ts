@@ -49,8 +49,8 @@ export class SharedClock implements Clock {
   readonly #frozen = { realMs: 0, shownMs: 0 };
 
   /**
-   * A variant of this clock for timeouts, which stands still while the process is frozen, for
-   * example by a debugger. It corresponds to `timeoutClock` for the system clock.
+   * A variant of this clock for timeouts, which stops while the process is frozen, for example by a
+   * debugger. It corresponds to `timeoutClock` for the system clock.
    */
   readonly forLimits: Clock = {
     nowMs: () => {

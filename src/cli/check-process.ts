@@ -79,7 +79,10 @@ function abortText(signal: string): string {
   );
 }
 
-/** Also passes on the descriptors that the arguments name, as a shell's `<(zcat file)` does. */
+/**
+ * Returns the child's stdio configuration. Besides the standard streams, the child inherits any
+ * file descriptor that an argument names, such as `/dev/fd/63` from a shell's `<(zcat file)`.
+ */
 function stdioFor(args: readonly string[]): StdioOptions {
   const named = args.flatMap((word) => {
     const [path, fd] = /\/(?:dev|proc\/self)\/fd\/(\d+)$/.exec(word) ?? [];

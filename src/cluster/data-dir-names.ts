@@ -1,6 +1,7 @@
 /**
- * The `dataDir` strings that do not name a directory: `':memory:'`, by which an application chooses
- * an in-memory store at run time, and the strings that come from a wrong or unset variable.
+ * Validates the special `dataDir` strings. `':memory:'` selects an in-memory store, so that an
+ * application can make that choice at run time. Strings that probably come from a wrong or unset
+ * variable, such as `'undefined/data'`, are rejected.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';

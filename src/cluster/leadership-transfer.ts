@@ -2,8 +2,8 @@
  * Implements `Cluster.transferLeadership` (dissertation §3.10).
  *
  * A leader accepts no writes during a transfer, and abandons the transfer after an election
- * timeout. So that writes are held up only once, this waits until the target is ready, and then
- * makes a single attempt. It makes another only if a third node has become the leader.
+ * timeout. To delay writes only once, this code waits until the target has caught up, and then
+ * makes a single attempt. It tries again only if a third node has become the leader.
  */
 import { isRaftError, RaftError } from '../base/errors.js';
 import { checkOptions, describe, optionError } from '../base/options/options.js';
@@ -44,7 +44,10 @@ export async function transferLeadership(
   let progressMs = clock.nowMs();
   let asked: NodeId | undefined;
 
-  /** Returns `to` if it leads, another leader if that one should be asked now, or else nothing. */
+  /**
+   * Returns `to` if it is the leader, or the current leader if that node should now be asked to
+   * transfer. Returns `undefined` to keep waiting.
+   */
   const nextLeader = (): NodeId | undefined => {
     const { leaderId } = observer.status();
     if (leaderId === to) return to;
@@ -87,12 +90,18 @@ function checkSuccessor(
   );
 }
 
-/** For a node that is behind. One that does not hear from the leader soon stops being a follower. */
+/**
+ * Whether a lagging node can be expected to catch up. A follower is presumably in contact with the
+ * leader, because it would otherwise soon start an election.
+ */
 function isCatchingUp({ state, role }: NodeStatus): boolean {
   return state === 'starting' || (state === 'running' && role === 'follower');
 }
 
-/** Asks a node to hand over. Resolves to false if it no longer leads or rejects the request. */
+/**
+ * Asks a node to transfer leadership. Resolves to false if it is no longer the leader or rejects
+ * the request.
+ */
 async function requestTransfer(
   assembly: Assembly,
   leader: NodeId,

@@ -54,8 +54,8 @@ interface ActorSource {
 }
 
 /**
- * Tracks the nodes and clients of a cluster by name. A client without an id of its own is named `c`
- * followed by a number.
+ * Tracks the nodes and clients of a cluster by name. A client that does not specify an id is named
+ * `c` followed by a number.
  */
 export class ClusterMembers {
   readonly table: MemberTable;

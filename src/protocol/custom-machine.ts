@@ -55,8 +55,8 @@ export interface Machine {
    * The other versions of this state machine that the current code is compatible with. A node may
    * replay commands that were logged under these versions. Each such command must give the same
    * result as it gave originally. In `apply`, `context.version` tells you which version a command
-   * was logged under. An empty string stands for commands without a version, and turns off the
-   * check of their replay. Default: none.
+   * was logged under. An empty string matches commands without a version, and turns off the check
+   * of their replay. Default: none.
    */
   readonly replays?: readonly (string | number)[];
   /**

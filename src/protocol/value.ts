@@ -317,8 +317,8 @@ function decodeParts(source: ByteReader): Value {
 }
 
 /**
- * Copies a `Buffer` value for the caller. An `ArrayBuffer` of its own would double the cost of
- * reading a small one, so that comes from Node's pool, like the result of `Buffer.from`.
+ * Copies a `Buffer` value for the caller. Small buffers come from Node.js's pool, as with
+ * `Buffer.from`, because allocating a separate `ArrayBuffer` would double the cost of reading them.
  */
 function bufferIn(range: ByteRange): Buffer {
   const length = range.end - range.start;

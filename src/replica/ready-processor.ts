@@ -145,8 +145,9 @@ export class ReadyProcessor {
   }
 
   /**
-   * Whether the sync is only for the entries of an established leader that has to wait for its
-   * followers anyway. A sole voter commits by syncing, so it has no response to send before that.
+   * Whether the sync can wait until the responses are sent. That is true if it covers only new
+   * entries of an established leader, which has to wait for its followers anyway. A sole voter
+   * commits by syncing, so it has no response to send before that.
    */
   #canPostponeSync({ hardState, leadership, membership, messagesAfterDurable }: Ready): boolean {
     if (hardState || leadership || membership || messagesAfterDurable.length > 0) return false;

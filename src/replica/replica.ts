@@ -20,8 +20,8 @@
  * Leases and reads are checked after any other frame and at each tick. Storage maintenance runs at
  * each tick, or just before a follower becomes quiescent (idle, with its timers stopped).
  *
- * Nothing here awaits. Between two calls, every client request that is still owed a response is
- * held in exactly one of four places: `Proposals`, `Forwards`, `Reads` or `Replies`.
+ * Nothing here awaits. Between two calls, every client request that still needs a response is held
+ * in exactly one of four places: `Proposals`, `Forwards`, `Reads` or `Replies`.
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';

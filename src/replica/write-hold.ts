@@ -25,9 +25,9 @@ const slowSyncMs = 2;
 /** A hold begins if the acknowledgement is expected within this fraction of a sync. */
 const worthwhileFraction = 0.45;
 /**
- * Writes are held only if some were waiting at the end of this many syncs in a row. Two callers
- * that take turns don't reach that. Each one's next write would wait for the other's held write,
- * and so lose more than its early response gained.
+ * Writes are held only if more writes were waiting after this many consecutive syncs. That excludes
+ * a load of just two alternating callers, for which holding is a net loss: each caller's next write
+ * would wait for the other's held write for longer than its early response saved.
  */
 const busySyncsMin = 2;
 /**
@@ -63,14 +63,14 @@ export class WriteHold {
   /** The value of `Storage.blockedMs` at the end of the previous loop iteration. */
   #blockedMs = 0;
   #busySyncs = 0;
-  /** The current hold, which lasts until `index` is committed or the time runs out. */
+  /** The current hold, which lasts until `index` is committed or the time expires. */
   #hold: { readonly index: number; readonly untilMs: number } | undefined;
 
   constructor(parts: HoldParts) {
     this.#parts = parts;
   }
 
-  /** The time at which the current hold runs out, or `Infinity` if there is none. */
+  /** The time at which the current hold expires, or `Infinity` if there is none. */
   get dueMs(): number {
     return this.#hold?.untilMs ?? Number.POSITIVE_INFINITY;
   }

@@ -1,6 +1,6 @@
 /**
  * The leader's check that each client's write batches enter the log in order, even though several
- * can be in flight at once and any of them can be lost or rejected.
+ * can be in flight concurrently and any of them can be lost or rejected.
  *
  * A batch carries the serial number of the client's latest earlier batch that has no response yet.
  * The leader accepts it only if it has accepted that predecessor in this term. Each batch in the

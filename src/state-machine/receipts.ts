@@ -4,10 +4,10 @@
  *
  * Before a node responds to a batch, it stores a _receipt_ for each state machine that had commands
  * in it: checksums of the source code, of its configuration, of the results and, if it is small, of
- * the state. A node that replays the batch with other code or configuration compares its own results
- * and state with the receipt, and throws if they differ. Unchanged code is not checked, because
- * equal states need not give equal snapshots. Receipts are not replicated, and never affect the
- * state.
+ * the state. A node that replays the batch with different code or configuration compares its own
+ * results and state with the receipt, and throws if they differ. Unchanged code is not checked,
+ * because equal states need not give equal snapshots. Receipts are not replicated, and never affect
+ * the state.
  */
 import { RaftError } from '../base/errors.js';
 import { describe } from '../base/options/options.js';
@@ -136,8 +136,9 @@ export class Receipts {
     // There is no size limit here, so that a state that has become larger counts as different.
     const state = stored.state && host.checksumAtOnce(Number.POSITIVE_INFINITY);
     if (state && state !== stored.state) return 'gives a different snapshot than it originally did';
-    // An unchanged version declares that the commands have the same effect. Without a version, only
-    // the final state can show that.
+    // The snapshots could not be compared. That is acceptable if the state machine has a version,
+    // because keeping it declares that commands have the same effect. Changed code without a
+    // version must have its state verified at least at the last receipt.
     const isLast = compare(stored, this.#lastToCheck.get(stored.machine) as Receipt) === 0;
     if (state || !isLast || host.version !== '' || source.checksum === stored.source) return;
     return 'may give a different state, which cannot be checked';
@@ -173,7 +174,10 @@ function nameOf({ index, term, commands }: BatchPosition, machine: number): stri
   return `${index} ${term} ${commands} ${machine}`;
 }
 
-/** `isKnown` says whether the checksums show a change, as opposed to only the replay. */
+/**
+ * Creates the error for a replay that differs from its receipt. `isKnown` is true if the checksums
+ * confirm that the code or configuration has changed.
+ */
 function changedCode(
   facts: { slot: string; version: string; index: number; isKnown: boolean },
   problem: string,

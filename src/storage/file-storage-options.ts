@@ -33,7 +33,8 @@ export interface FileStorageOptions {
   /** Milliseconds between syncs under the `interval` policy. Default 100. */
   readonly intervalMs?: number;
   /**
-   * The clock, in milliseconds from any origin, used for `interval`. Default: time stands still.
+   * The clock, in milliseconds from any origin, used for `interval`. Default: a clock that never
+   * advances.
    */
   readonly nowMs?: () => number;
   /**

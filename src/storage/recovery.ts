@@ -24,7 +24,7 @@ import { corruptionError, missingFileError, segmentPath } from './wal/wal-segmen
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;
-  /** The snapshot to start from. Index 0 stands for the empty state before the first entry. */
+  /** The snapshot to start from. Index 0 denotes the empty state before the first entry. */
   readonly snapshot: SnapshotName;
   readonly snapshotBytes: number;
   /**

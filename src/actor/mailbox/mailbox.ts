@@ -84,7 +84,8 @@ export interface MailboxCounters {
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /**
- * The most control frames that one drain takes from a link, so that no peer can keep it running.
+ * The maximum number of control frames that one drain takes from a link, so that a peer cannot keep
+ * the drain running forever.
  */
 const controlFramesMax = 4096;
 

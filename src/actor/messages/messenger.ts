@@ -58,7 +58,7 @@ export interface Delivered {
    * `RaftError`, the sender sees the outcome `unknown`, because the request has been delivered.
    */
   fail(error: unknown): void;
-  /** @internal Like `fail`, for an error whose outcome is that of this very request. */
+  /** @internal Like `fail`, but keeps the error's outcome, which must describe this request. */
   relay(error: unknown): void;
 }
 
@@ -254,7 +254,8 @@ export class Messenger {
   /** Rejects the requests to a peer's incarnations up to `last`, unless it has responded. */
   #giveUp(actor: ActorId, last: number, errorOf: () => RaftError): void {
     if (this.#pendingRequests.size === 0) return;
-    // The notice comes through the control channel, so it can overtake the peer's last responses.
+    // The notice of a death or disconnection comes through the control channel, so it can overtake
+    // the peer's last responses. Settle those first.
     this.#setup.mailbox.peekResponses(actor, (frame) => this.#settle(frame));
     for (const { peer, incarnation, wait } of [...this.#pendingRequests.values()]) {
       if (peer === actor && incarnation <= last) wait.reject(errorOf());
@@ -289,7 +290,8 @@ export class Messenger {
       if (kind === messageKinds.answer) request.wait.resolve(decode(frame));
       else request.wait.reject(failureError(decode(frame) as Failure, source));
     } catch (error) {
-      // For example, a worker thread has a larger stack, so it can encode deeper nesting.
+      // Decoding can fail even though encoding succeeded. For example, a worker thread has a larger
+      // stack, so it can encode more deeply nested values.
       request.wait.reject(problemError('answer-not-cloneable', source, error));
     }
   }

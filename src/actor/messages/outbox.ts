@@ -3,7 +3,7 @@
  * full waits here, in order, until `flush` can send it. A handler's response is dropped only if its
  * requester is gone, and one that can never fit is replaced by a failure that says so.
  *
- * The messenger bounds the queue by refusing new requests (`isBacklogged`). It cannot simply stop
+ * The messenger bounds the queue by rejecting new requests (`isBacklogged`). It cannot simply stop
  * reading them: responses arrive in the same ring, so two actors that ask each other would
  * deadlock.
  */
@@ -33,7 +33,7 @@ interface Queue {
   refusals: number;
 }
 
-/** How many bytes of responses may wait for one requester before its requests are refused. */
+/** How many bytes of responses may wait for one requester before its requests are rejected. */
 const backlogBytesMax = 128 * 2 ** 20;
 /** The approximate memory that a waiting response needs in addition to its body. */
 const overheadBytes = 256;
@@ -75,8 +75,9 @@ export class Outbox {
   }
 
   /**
-   * Refuses a request because of the backlog. A requester with more unread refusals than it can
-   * have pending requests has stopped reading and lets them time out, so it gets no more.
+   * Rejects a request because of the backlog. If more rejections are queued than a requester can
+   * have pending requests, it has stopped reading and lets its requests time out, so further
+   * rejections are dropped.
    */
   refuse(to: ReturnAddress): void {
     if ((this.#queues.get(to.peer)?.refusals ?? 0) >= asksMax) this.dropped += 1;
@@ -120,7 +121,7 @@ export class Outbox {
   #send(response: Response): boolean {
     const { to, kind, body } = response;
     const link = this.#linkTo(to.peer);
-    // The incarnation keeps the response from reaching a successor of the requester.
+    // Pass the incarnation, so that the response is not delivered if the requester has restarted.
     if (link?.begin('bulk', kind, body.length, to.correlationId, to.incarnation)) {
       link.bytes.set(body, link.offset);
       link.end(body.length);

@@ -24,7 +24,10 @@ export interface PackedError {
 type Packed =
   | PackedError
   | { readonly kind: 'array' | 'object'; readonly fields: Field[] }
-  /** Serialized on its own, because the receiving thread may have too small a stack to read it. */
+  /**
+   * Serialized separately, so that only this value is lost if the receiving thread's stack is too
+   * small to deserialize it.
+   */
   | { readonly kind: 'value'; readonly bytes: Uint8Array };
 
 const classes = [

@@ -16,7 +16,7 @@ import type { Topology } from './topology.js';
  */
 const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 
-/** The properties of `Supervisor` through which its owner takes part in an admission. */
+/** The properties of `Supervisor` through which its owner customizes the admission of guests. */
 interface GuestHooks {
   readonly checkGuestName?: ((name: string) => void) | undefined;
   readonly peersOfGuests?: (() => readonly ActorId[]) | undefined;

@@ -1,6 +1,6 @@
 /**
  * Controls what keeps a thread's event loop alive: a group of handles (threads, message ports and
- * sockets) that are referenced together, or a wait that has no handle of its own.
+ * sockets) that are referenced together, or a wait that has no handle.
  */
 import { afterDelay, type Cancel } from '../time/real-timers.js';
 

@@ -1,5 +1,5 @@
 /**
- * Waits for a number of microtasks on behalf of many callers at once.
+ * Waits for a number of microtasks on behalf of many concurrent callers.
  *
  * A loop of `await undefined` allocates a promise and two closures in each step. Callers that begin
  * to wait before the loop's first step has run therefore share that loop. Microtasks run in FIFO

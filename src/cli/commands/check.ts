@@ -94,7 +94,7 @@ async function run(
       codes.push(await runStep(terminal, about, work));
     } catch (error) {
       if (signal.aborted) throw error;
-      // The usual exit code for a crash would mean that a history is illegal.
+      // Report a crash as `unknown`, because the usual exit code for a crash, 1, means `illegal`.
       stderr.write(`${stderr.colours.red(`${failureOf(error).text}${about}`)}\n`);
       codes.push(exitCode.unknown);
     }
@@ -133,7 +133,10 @@ const nilReadHint =
   'does not exist, whereas Knossos accepts it as an unknown value. If these reads got no value, ' +
   'record them as :fail.';
 
-/** Whether an illegal history is no longer found illegal without its reads that returned nil. */
+/**
+ * Whether the illegal verdict depends on reads that returned nil, that is, whether the affected
+ * keys are linearizable without those reads.
+ */
 async function dependsOnNilReads(
   { result, seconds }: CheckedHistory,
   timeoutSeconds: number,

@@ -210,8 +210,8 @@ export class Admission {
 
   /** Adds the contents of the logs to the survey if the members may ever have changed. */
   *#readLogsIfNeeded(fs: FileSystem, survey: Survey): Generator<void, Survey> {
-    // Read the logs also if a node lacks its files: it may be an initial member that was removed,
-    // with all membership records lost since.
+    // Also read the logs if a node's files are missing: it may be an initial member that was
+    // removed, with all membership records lost since.
     const paths = Object.values(this.#directories);
     const known = paths.map((path) => hasIdentity(findingIn(survey, path)));
     if (!hasChanged(this.#layout.stored) && !known.includes(false)) return survey;

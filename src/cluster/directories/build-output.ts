@@ -10,7 +10,10 @@ import { optionError } from '../../base/options/options.js';
 
 /** The output directories of Next.js, SvelteKit, Nuxt and Nitro. */
 const outputNames: readonly string[] = ['.next', '.svelte-kit', '.nuxt', '.output'];
-/** Many other directories have these names, so they count only next to a `package.json`. */
+/**
+ * These names are common elsewhere too, so they count as build output only next to a
+ * `package.json`.
+ */
 const commonNames: readonly string[] = ['dist', 'build'];
 /**
  * Next.js can be configured to use another directory name, but its output always contains this
@@ -55,7 +58,7 @@ function realPathOf(path: string): string {
 /** Returns the nearest build output directory at or above `path`, if there is one. */
 function buildOutputAround(path: string): string | undefined {
   const [name, parent] = [basename(path), dirname(path)];
-  // A volume that is mounted inside the output outlives it.
+  // Stop at a mount point, because a volume that is mounted inside the output survives a build.
   const isMounted = existsSync(path) && statSync(path).dev !== statSync(parent).dev;
   if (outputNames.includes(name) || existsSync(join(path, outputMark))) return path;
   if (commonNames.includes(name) && existsSync(join(parent, 'package.json'))) return path;

@@ -1,9 +1,10 @@
 /**
- * Checks the place of a new store before anything is created there. This file only reads.
+ * Checks the location of a new store before anything is created there. This file only reads.
  *
- * The place must not be build output (`build-output.ts`). Nor may it be next to the nodes of an
- * existing store that the options narrowly miss, through other node names or a path that is one
- * level off. The application would then see an empty store instead of its data.
+ * The location must not be inside build output (`build-output.ts`). It is also rejected if the
+ * options look like a mistaken attempt to open an existing store, because they have different node
+ * names or a path that is one level too high or too low. The application would then see an empty
+ * store instead of its data.
  */
 import { basename, dirname, join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
@@ -30,7 +31,7 @@ export async function checkNewStore({
   layout,
 }: Pick<ResolvedOptions, 'dataDir' | 'layout'>): Promise<void> {
   if (directories === undefined || layout === undefined || layout.known?.length) return;
-  // Any other decision is about an existing store, and is made again once the locks are held.
+  // Only a new store is checked. For an existing one, `decide` runs again once the locks are held.
   const decision = decide(surveyAt(fs, layout, directories), { ...layout, directories });
   if (decision.kind !== 'bootstrap') return;
   rejectBuildOutput(Object.values(directories));
@@ -46,7 +47,10 @@ export async function checkNewStore({
   );
 }
 
-/** Looks in a single `dataDir`, and one level below. Throws if it has a cluster of other nodes. */
+/**
+ * Looks for another store's nodes in a single `dataDir`, and one level below it. Throws if the
+ * `dataDir` contains a cluster with different node names.
+ */
 async function nearDataDir(directories: Directories): Promise<Found | undefined> {
   const home = homeOf(directories);
   const ids = Object.keys(directories);
@@ -56,7 +60,8 @@ async function nearDataDir(directories: Directories): Promise<Found | undefined>
   });
   if (other !== undefined) throw nodeMismatchError(ids, home, Object.keys(other.directories));
   const entries = entriesOf(home).filter((path) => !Object.values(directories).includes(path));
-  // A node that was added later may belong to a cluster with a different `dataDir`.
+  // Consider only initial members, because a node that was added later may belong to a cluster with
+  // a different `dataDir`.
   const founder = nodesAt(entries).find(({ identity }) => identity.nodes.includes(identity.nodeId));
   if (founder !== undefined) return founder;
   // An application that has the inner store open is nesting its stores on purpose.
@@ -66,7 +71,10 @@ async function nearDataDir(directories: Directories): Promise<Found | undefined>
   return undefined;
 }
 
-/** Looks above, below and next to the separate path of each node. */
+/**
+ * For a `dataDir` with one path per node, looks for another store's nodes in the parent, the
+ * children and the siblings of each path.
+ */
 function nearPaths(directories: Directories): Found | undefined {
   const paths = Object.values(directories);
   const nested = nodesAt(paths.flatMap((path) => [dirname(path), ...entriesOf(path)]));

@@ -10,7 +10,7 @@
  * request.
  *
  * This file neither changes nor interprets anything. `found-clusters.ts` and `decision.ts`
- * interpret the survey, without any I/O of their own.
+ * interpret the survey, and do no I/O.
  */
 import { basename, join, resolve } from 'node:path';
 import { type RaftError, tryOrUndefined } from '../../base/errors.js';

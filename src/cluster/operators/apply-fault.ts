@@ -11,7 +11,7 @@ import type { Fault } from '../faults/network-faults.js';
 import { NodeFaults } from '../faults/node-faults.js';
 import { transferLeadership } from '../leadership-transfer.js';
 
-/** Any `FaultOrder` but `release`, for which a network fault has its own method. */
+/** Any `FaultOrder` except `release`. To release a network fault, call its `release` method. */
 export type OperatorOrder = Exclude<FaultOrder, { readonly kind: 'release' }>;
 
 export interface OrderOptions {

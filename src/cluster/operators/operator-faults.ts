@@ -66,7 +66,7 @@ export class OperatorFaults {
   async #applyAndRemember(order: OperatorOrder, options: OrderOptions): Promise<Fault | undefined> {
     if (order.kind === 'restart') return await this.#restart(order.node);
     const before = 'node' in order ? this.#statusOf(order.node) : undefined;
-    // A pause is remembered first, because it may take until the node is resumed.
+    // Record a pause before applying it, because the call may not return until the node is resumed.
     if (order.kind === 'pause' && before?.state !== 'paused') this.#paused.add(order.node);
     if (order.kind === 'resume') this.#paused.delete(order.node);
     const fault = await this.#apply(order, options);
@@ -78,7 +78,10 @@ export class OperatorFaults {
     return fault;
   }
 
-  /** Forgets a fault that has ended, so that the next one on that node is not taken for it. */
+  /**
+   * Forgets a fault that has ended, so that `undo` does not heal a later fault that somebody else
+   * injects on that node.
+   */
   #forgetHealed(event: ClusterEvent): void {
     if (event.kind === 'node-resumed') this.#paused.delete(event.nodeId);
     if (event.kind !== 'node-started') return;
@@ -125,7 +128,8 @@ export class OperatorFaults {
     const { state, diskFaults, failure } = this.#statusOf(node) ?? {};
     const hasBadDisk = diskFaults && this.#disks.get(node) === JSON.stringify(diskFaults);
     if (state === 'down') {
-      // Without a storage failure, it was not the disk that stopped the node.
+      // Restart the node only if this operator stopped it, by a crash or by a disk fault that led
+      // to a storage failure.
       if ((hasBadDisk && failure) || this.#crashed.has(node)) await this.#restart(node);
     } else if (hasBadDisk) {
       const healing = allSettled([this.#apply({ kind: 'disk', node, faults: {} })]);

@@ -32,8 +32,8 @@ type NumberedTask = CheckTask & { readonly at: number };
  * Runs the tasks on worker threads, and returns their results by `at`. All threads have exited by
  * the time the promise settles.
  *
- * The threads have equal shares of the memory limit. A task that exhausts its share is tried again
- * with fewer threads, until it has had all of the memory or the time is up.
+ * The memory limit is divided equally among the threads. A task that exceeds its share is retried
+ * with fewer threads, until it has run with the full limit or the time is up.
  */
 export async function checkInThreads(
   tasks: readonly NumberedTask[],
@@ -73,10 +73,10 @@ async function runRound(
       }
       worker.postMessage({ ...task, bytesMax });
       const result = await resultOf(worker);
-      // An attempt that merely ran out of time says less than the one before it.
+      // If a retry times out, keep the earlier result, which reports the real problem: memory.
       if (result.exhausted !== 'time' || !results.has(at)) results.set(at, result);
       if (result.exhausted !== 'memory') continue;
-      // A new thread starts without the garbage of this search.
+      // Replace the thread, so that the next task starts with an empty heap.
       await worker.terminate();
       worker = undefined;
     }
@@ -91,7 +91,10 @@ async function runRound(
   }
 }
 
-/** A thread can also run out of memory before its search starts, on a very long history. */
+/**
+ * Waits for a thread's result. A thread that runs out of memory gives the verdict `unknown`. With a
+ * very long history, that can happen before the search has started.
+ */
 async function resultOf(worker: Worker): Promise<PartResult> {
   try {
     return (await once(worker, 'message'))[0];

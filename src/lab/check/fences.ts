@@ -74,7 +74,8 @@ function lockLossFinder(
   const responses = operations.filter(
     (call) => call.outcome === 'ok' && (/lock$/.test(call.op) || fenceOf(call)),
   );
-  // Only the first write with each new token proves anything.
+  // A successful fenced write proves that all earlier tokens have lost the lock. Later writes with
+  // the same token prove nothing more, so keep only the first.
   const highest = new Map<string, number>();
   const proofs = responses.sort(byCompletion).filter((call) => {
     const fence = fenceOf(call);
@@ -94,7 +95,10 @@ function lockLossFinder(
   };
 }
 
-/** A retry may return the result of an earlier attempt that was fenced by a different lock. */
+/**
+ * Returns the lock and token that a write must have held. Returns `undefined` for a possible retry,
+ * whose result may come from an earlier attempt under a different lock.
+ */
 function fenceOf({ invocation, completion }: Operation): Operation['invocation']['fencedBy'] {
   const { fencedBy, onceKey, writeName } = invocation;
   const mayBeRetry = (onceKey ?? writeName) != null && completion?.isRepeat !== false;

@@ -74,7 +74,8 @@ function rejectInfinite(text: string): void {
  * is the result of parsing `text`.
  */
 export function findDuplicateField(text: string, value: Json): string | undefined {
-  // Each name is followed by a colon, so nothing was dropped if there are no colons to spare.
+  // Fast path: every field name is followed by a colon. If the text has only as many such colons as
+  // the parsed value has fields, there is no duplicate.
   let colons = 0;
   for (let at = text.indexOf(':'); at !== -1; at = text.indexOf(':', at + 1)) {
     // Only a quote (34) or whitespace can come between a name and its colon.

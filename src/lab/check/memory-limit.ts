@@ -20,7 +20,7 @@ export function searchBytesMax(): number {
 
 /**
  * Returns a function to call at each step of a search. The function returns true once this thread's
- * heap has grown by `bytesMax`, or by half of the room that it had left.
+ * heap has grown by `bytesMax`, or by half of the space that was free at first.
  */
 export function memoryGauge(bytesMax: number): () => boolean {
   let allowed: number | undefined;

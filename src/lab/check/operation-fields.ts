@@ -130,7 +130,10 @@ export function findInEntries(
   return undefined;
 }
 
-/** A key that does not exist has no version or lease. A watch may say when it was deleted. */
+/**
+ * Finds a field that the entry of a missing key must not have, such as a version or a lease. As an
+ * exception, a watch may report the revision of the deletion.
+ */
 function findInAbsentEntry(entry: Fields, revision: Json | undefined): StrayField | undefined {
   if (entry['value'] !== null) return undefined;
   const name = entryFields
@@ -171,7 +174,10 @@ function findInParts(event: Fields): StrayField | undefined {
   return undefined;
 }
 
-/** Conditions are evaluated before all writes, so an earlier write would make one ambiguous. */
+/**
+ * Finds a condition on a step whose key an earlier step may write. All conditions are evaluated
+ * before any write, so it is unclear which state such a condition refers to.
+ */
 function findUnclearCondition(steps: readonly SeenStep[], at: number): StrayField | undefined {
   const step = steps[at] as SeenStep;
   const [condition] = conditionsOfStep(step);

@@ -179,7 +179,10 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return { [Symbol.dispose]: () => void this.#listeners.delete(listener) };
   }
 
-  /** The host tracks these faults by connection, so only one result can be in use at a time. */
+  /**
+   * Returns a handle for injecting faults and undoing them. The host tracks faults by connection,
+   * not by handle, so only one handle can be in use at a time.
+   */
   operatorFaults(): OwnFaults {
     let isUsed = false;
     return {
@@ -378,6 +381,6 @@ function absenceReasonOf(error: unknown): string {
   if (isRaftError(error, 'RAFT_TIMEOUT')) return unresponsiveMessage;
   const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
   if (isGone) return 'No process is running this cluster';
-  // Like the description of a fault, the reason has no final full stop.
+  // Drop the final period, to match the descriptions of faults.
   return String((error as Error).message).replace(/\.$/, '');
 }

@@ -12,10 +12,16 @@ import type { Projector, Scene } from './scene.js';
 
 /** A log that grows by more than this many entries in a second is too fast to follow. */
 const readablePerSecond = 10;
-/** The logs of a busy cluster are at least this old, and change only at this interval. */
+/**
+ * For a busy cluster, the page draws a sample that is at least `ageMs` old, and replaces it every
+ * `stepMs`.
+ */
 const ageMs = 250;
 const stepMs = 500;
-/** A log that is at most this many entries shorter than the longest was just sampled earlier. */
+/**
+ * A log that trails the longest by at most this many entries is assumed to have been sampled
+ * earlier, rather than to be lagging.
+ */
 const skewMax = 8;
 
 export function steadyLogs(projector: Projector, { at, logs }: Scene): Scene['logs'] {

@@ -124,7 +124,7 @@ export interface SpaceRow {
 export interface PrefixRow {
   /**
    * What the row counts. `leaves` are the keys with no further prefix level, and `rest` sums up the
-   * prefixes that have no row of their own. `once` are idempotency records.
+   * prefixes that have no separate row. `once` are idempotency records.
    */
   readonly kind: 'prefix' | 'once' | 'queue' | 'cache' | 'leaves' | 'rest';
   readonly prefix: string;

@@ -18,8 +18,9 @@ export function holdersOf(entry: EntryId, scene: Scene): readonly string[] {
       if (log === undefined) return false;
       if (entry.index >= log.first)
         return log.entries[entry.index - log.first]?.term === entry.term;
-      // The entry precedes the recorded tail. §5.3: a log with a later entry of the same term has
-      // this one too. Otherwise the node has it only if this entry was the one committed.
+      // The entry is older than the recorded tail of the log. If the tail starts in the entry's
+      // term, the log contains the entry too (§5.3). Otherwise we know that it does only if the
+      // write succeeded and the node has committed that index.
       if (log.entries[0]?.term === entry.term) return true;
       return scene.write?.outcome === 'ok' && commitIndex >= entry.index;
     })

@@ -32,7 +32,10 @@ export interface SimulationCoverage {
   readonly unreached: readonly CoveredCall[];
 }
 
-/** Counts the outcome of a fault, or takes it back if the call turned out to be unaffected. */
+/**
+ * Adds a fault's outcome to the counts. A `by` of -1 removes it again, if the fault turned out not
+ * to affect the call.
+ */
 type CountOutcome = (variant: Variant, by: 1 | -1) => void;
 
 interface Row extends CoveredCall {
@@ -41,7 +44,10 @@ interface Row extends CoveredCall {
 }
 
 export class Coverage {
-  /** The rows by text. Several kinds of a feature's internal calls can share one. */
+  /**
+   * The rows, keyed by their label and source line. Several kinds of a feature's internal calls can
+   * share a row.
+   */
   readonly #rows = { ofTest: new Map<string, Row>(), ofClients: new Map<string, Row>() };
   readonly #byKind = new Map<string, Row>();
 

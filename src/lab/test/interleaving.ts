@@ -13,7 +13,9 @@ import type { LoggedFault } from './faults/fault-log.js';
 const callsMax = 30;
 /** The number of calls at the end of the run that are always shown. */
 const lastCalls = 4;
-/** The number of equal calls in a row, such as polls, from which they share one line. */
+/**
+ * The minimum number of identical consecutive calls, such as polls, that are folded into one line.
+ */
 const foldedMin = 4;
 const nameWidthMax = 24;
 
@@ -21,7 +23,7 @@ interface Line {
   readonly atMs: number;
   readonly client?: string;
   readonly text: string;
-  /** The number of equal calls that the line stands for. Default: 1. */
+  /** The number of equal calls that the line represents. Default: 1. */
   readonly count?: number;
 }
 
@@ -70,14 +72,17 @@ function folded(lines: readonly Line[]): Line[] {
   );
 }
 
-/** Returns the positions of the lines to show: all faults, and the calls nearest to a landmark. */
+/**
+ * Returns the positions of the lines to show: all faults, and the calls nearest to a point of
+ * interest (`landmarks`), which is a fault, a switch between clients or the end of the run.
+ */
 function selected(lines: readonly Line[]): Set<number> {
   const isFault = (at: number): boolean => lines[at]?.client === undefined;
   const positions = [...lines.keys()];
   const faults = positions.filter(isFault);
   if (lines.length - faults.length <= callsMax) return new Set(positions);
   const switches = positions.filter((at) => at > 0 && lines[at]?.client !== lines[at - 1]?.client);
-  // If clients alternate all the time, a switch is no landmark.
+  // If the clients alternate constantly, the switches say nothing about the failure.
   const landmarks = new Set(switches.length > callsMax ? faults : [...faults, ...switches]);
   landmarks.add(lines.length - lastCalls / 2);
   const shown = new Set(faults);

@@ -93,7 +93,7 @@ function settingsOf(bed: TestBed, thread: SimThread, given: Given): StoreSetting
       requestTimeoutMs,
     ),
   };
-  // These suggest that the application targets etcd, which enables the etcd-only faults.
+  // These options suggest that the application targets etcd, which enables the etcd-only faults.
   if (retry || exactlyOnce) bed.isOnEtcd = true;
   if (thread !== bed.test) bed.limits.recordTimeout(settings.requestTimeoutMs);
   return settings;

@@ -3,14 +3,15 @@
  * within a few seeds.
  *
  * In most seeds the clients take turns. The client whose turn it is sends call after call, and the
- * others wait until it has finished or waits for something itself. At a few random calls it is
- * preempted instead, and another client gets the turn. As in PCT (Burckhardt et al., 2010), a race
- * that needs only a few switches at the right calls then has a good chance, however many calls lie
- * between them. The preemptions describe the whole order, so a failure can be shrunk to those that
- * matter.
+ * others wait until it has finished or is itself waiting. At a few random calls it is preempted
+ * instead, and another client gets the turn. As in probabilistic concurrency testing (PCT;
+ * Burckhardt et al., 2010), a race that needs only a few switches at the right calls is then likely
+ * to occur, however many calls lie between them. The preemptions describe the whole order, so a
+ * failure can be shrunk to those that matter.
  *
- * A waiting client looks like a busy process, and never waits for longer than `waitMsMax`. In the
- * remaining seeds the clients run freely, over a slower network, so that calls overlap.
+ * To the application, waiting for a turn looks like a slow process. It never takes longer than
+ * `waitMsMax`. In the remaining seeds the clients run freely, over a slower network, so that calls
+ * overlap.
  */
 import { Prng } from '../../base/prng.js';
 import type { Clock } from '../../base/time/clock.js';
@@ -19,7 +20,7 @@ import type { Clock } from '../../base/time/clock.js';
 export interface Preemption {
   /** Identifies the request, and stays the same when the seed is rerun with fewer preemptions. */
   readonly point: string;
-  /** The client's place among those that wait, from 0 (first) to 1 (last). */
+  /** The client's position in the queue of waiting clients, from 0 (first) to 1 (last). */
   readonly place: number;
 }
 
@@ -48,8 +49,8 @@ const freePaces: readonly Pace[] = [
   { latencyMs: { minMs: 0.05, maxMs: 0.3 }, busyMsMax: 0.1 },
 ];
 /**
- * Seeds cycle through these settings: the probability of a preemption, and the number of
- * preemptions after which the clients are left alone for a while. At 0, they run freely.
+ * Seeds cycle through these settings. `rate` is the probability of a preemption, and at 0 the
+ * clients run freely. After every `depth` preemptions, there are none for `calmRequests` requests.
  */
 const settings = [
   { rate: 1, depth: Infinity },
@@ -61,28 +62,36 @@ const settings = [
   { rate: 0.35, depth: 3 },
   { rate: 0, depth: 0 },
 ] as const;
-/** The number of requests for which the clients are left alone. */
+/** The number of requests without preemption that follow every `depth` preemptions. */
 const calmRequests = 40;
-/** The number of similar requests that get the full probability. It falls for later ones. */
+/**
+ * A client's first this many similar requests are preempted with the full probability. Later ones
+ * are less likely to be preempted.
+ */
 const fullRanks = 2;
 /** How long a client keeps its turn after a request. That covers a write that opens a session. */
 const turnMs = 1;
 const waitMsMax = 20;
-/** A client with a later place also waits for those that are only about to wake from a sleep. */
+/**
+ * A client whose `place` is at least this waits for the full `waitMsMax`, even if no other client
+ * wants the turn. That lets a client which is about to wake from a sleep go first.
+ */
 const patientPlace = 0.85;
 
 export function paceOf(seed: number): Pace {
   const prng = new Prng(seed).fork('pace');
   const { rate, depth } = settings[(seed % settings.length || settings.length) - 1] ?? settings[0];
   if (rate === 0) return freePaces[Math.floor(seed / 4) % freePaces.length] as Pace;
-  // When every call is preempted, the clients advance in step, and none is left behind.
+  // When every call is preempted, the clients should advance in lockstep, so none gets a place that
+  // would make it wait for the full `waitMsMax`.
   const placeMax = rate === 1 ? patientPlace : 1;
   let [count, calmLeft] = [0, 0];
   return {
     ...quick,
     preempts: ({ point, rank, isRunning }) => {
       calmLeft -= 1;
-      // A client that joins the others gets a random place among them. That is not a switch.
+      // A client that did not have the turn may get a random place in the queue. This interrupts no
+      // work, so it does not count towards `depth`.
       if (!isRunning)
         return prng.chance(1 / rank) ? { point, place: placeMax * prng.next() } : undefined;
       if (calmLeft > 0 || !prng.chance(rate * Math.min(1, fullRanks / rank))) return undefined;
@@ -131,7 +140,10 @@ export class Turns {
     this.#preempts = preempts;
   }
 
-  /** Whether the client may send its requests now. If not, it is stirred when it may. */
+  /**
+   * Whether the client may send its requests now. If not, its `stir` method is called when its turn
+   * comes.
+   */
   maySend(sender: Sender): boolean {
     if (this.#preempts === undefined || this.#admitted.delete(sender)) return true;
     if (this.#waiting.has(sender)) return false;
@@ -159,7 +171,10 @@ export class Turns {
     return false;
   }
 
-  /** Returns the waiting client with the best place. `previous` goes only if nobody else waits. */
+  /**
+   * Returns the waiting client with the lowest place, ignoring `previous` and those at or above
+   * `patientPlace`.
+   */
   #next(previous?: Sender): Sender | undefined {
     let best: Sender | undefined;
     let bestPlace = patientPlace;

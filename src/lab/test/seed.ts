@@ -78,7 +78,10 @@ export interface SeedResult {
 const deadlockCheckEvery = 256;
 /** How often a run with a `signal` yields to the event loop, in real ms. */
 const yieldEveryMs = 20;
-/** The simulations that open a store in memory before their main store (see `Locations`). */
+/**
+ * The simulations that open an in-memory store before a durable one. Their runs reserve the main
+ * cluster for the durable store (see `Locations`).
+ */
 const withMainReserved = new WeakSet<SimulationSetup>();
 
 /**

@@ -12,7 +12,10 @@ export type Schedule = Pick<SeedPlan, 'faults' | 'pace'>;
 
 /** The step budget for all runs together, as a multiple of the limit for one seed. */
 const stepBudgetFactor = 2;
-/** The limit on the runs that look for fewer preemptions. A short run takes few steps. */
+/**
+ * The maximum number of reruns that look for fewer preemptions. The step budget alone would allow
+ * too many reruns of a short test.
+ */
 const reorderingsMax = 100;
 /** The seeds whose orders are tried if the clients of the failing seed did not take turns. */
 const orderedSeeds = [1, 2, 3, 5, 6, 7];

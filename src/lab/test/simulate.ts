@@ -124,7 +124,8 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
   for (let at = 0; at < seeds; at += 1) {
     const seed = seedList?.[at] ?? at + 1;
     const isRepeated = at === 0 && setup.checkRepeat;
-    // A single seed is recorded at once, so that a debugger need not go through a second run.
+    // If the user chose one seed, record its calls in the first run, so that someone who is
+    // stepping through it in a debugger needs no second run.
     const keeps = isRepeated || only !== undefined ? 'calls' : undefined;
     const run = (counts?: Coverage): Promise<SeedResult> => {
       const schedule = { faults: plan.sourceOf(seed), pace: paceOf(seed) };
@@ -136,7 +137,8 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
     if (isRepeated) compareRuns(seed, result, await run());
     hasLeftTimers ||= result.timersLeft > 0;
     for (const { variant } of result.faults) faults[variant.name] = (faults[variant.name] ?? 0) + 1;
-    // The survey belongs to seed 1. It may be the only run in which nothing goes wrong.
+    // Count the surveyed run as part of seed 1. It may be the only run without faults, which some
+    // conditions need.
     const met = new Map(seed === 1 ? surveyed?.sometimes : []);
     for (const [name, isMet] of result.sometimes) met.set(name, isMet || Boolean(met.get(name)));
     for (const [name, isMet] of met)
@@ -144,7 +146,8 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
   }
   await checkSurvey();
   const report = { seeds, faults, coverage: coverage.summary };
-  // Chosen seeds do not have to meet the conditions, and may miss the call that they aim at.
+  // Skip these checks for explicitly chosen seeds. A few seeds need not meet every condition, and
+  // their faults may miss their calls.
   if (seedList === undefined) assertMet(sometimes, seeds);
   if (seedList === undefined || plan.isEmpty) assertReached(setup, report);
   if (setup.printCoverage) console.log(coverageText(report.coverage, seeds));

@@ -35,7 +35,8 @@ const suspected = new WeakMap<TestBed, number>();
  */
 export function isDeadlocked(bed: TestBed): boolean {
   if (!seemsDeadlocked(bed)) return false;
-  // A lock may have just expired, with the news still on its way. Wait for one more check.
+  // A lock may have just expired without its next holder having been notified yet, so report a
+  // deadlock only if the next check finds it too.
   const isConfirmed = suspected.get(bed) === bed.activeAtMs;
   suspected.set(bed, bed.activeAtMs);
   return isConfirmed;

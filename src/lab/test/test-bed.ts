@@ -248,7 +248,7 @@ export class TestBed implements ThreadHost, StoreCluster {
     const open = this.threads.flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls]);
     return [
       ...this.calls,
-      // An interleaving shows a pending call where it began.
+      // List a pending call at the time when it began.
       ...open.map((call) => ({
         tookEffectAt: call.begunAt,
         ...endedCall(call, { ...ending, asked: callText(call) }),

@@ -49,7 +49,10 @@ export interface ThreadHost {
      */
     firstUse(thread: SimThread, subject: 'wall clock' | 'first TTL'): void;
   };
-  /** Whether it is the thread's turn to send. If not, the thread is stirred when it is. */
+  /**
+   * Whether it is the thread's turn to send. If not, its `stir` method is called when its turn
+   * comes.
+   */
   maySend(thread: SimThread): boolean;
   /** Returns the store that the application gets when it opens one. */
   readonly open: (thread: SimThread, options: unknown, target: unknown) => unknown;
@@ -366,8 +369,9 @@ export class SimThread extends SimClient implements SimulationContext {
 }
 
 /**
- * Identifies the client for these settings. `exactlyOnce` needs no separate client, because the
- * embedded client never applies a write twice, but on etcd it lowers a limit.
+ * Returns the key under which a thread caches its client for these settings. `exactlyOnce` matters
+ * only for a store that imitates etcd, where it lowers the operation limit. The embedded client
+ * never applies a write twice anyway.
  */
 function clientKey({ retry, requestTimeoutMs, cluster, etcd }: StoreSettings): string {
   const limits = etcd && `${etcd.exactlyOnce} ${etcd.valueBytesMax}`;

@@ -1,13 +1,13 @@
 /**
  * Recognizes the keys in which balsa stores queues, caches and idempotency records. The dashboard
- * and the command line refuse to change these keys directly, because they depend on each other:
+ * and the command line reject direct changes to these keys, because they depend on each other:
  * deleting a job's key, for example, leaves the queue's counts wrong.
  */
 import { onceRange } from '../../api/once-records.js';
 import { featurePrefix as cachePrefix } from '../../features/cache/format/keys.js';
 import { featurePrefix as queuePrefix } from '../../features/queue/keys.js';
 
-/** The feature that an internal key belongs to. `once` stands for the idempotency records. */
+/** The feature that an internal key belongs to. `once` denotes the idempotency records. */
 export type KeyOwner = 'queue' | 'cache' | 'once';
 
 export const internalPrefixes: Readonly<Record<KeyOwner, string>> = {

@@ -2,7 +2,7 @@
  * Runs the `Router`, which applies injected network faults to frames, in the application's thread.
  * `router-thread.ts` is the alternative that uses a dedicated thread.
  *
- * The router has no timer or loop of its own. This class registers it with the supervisor's actor
+ * The router has neither a timer nor a loop. This class registers it with the supervisor's actor
  * loop, so that it runs when frames arrive, and sets an alarm for the time when the next delayed
  * frame is due.
  */

@@ -3,7 +3,10 @@
  * other way to ask whether an object has private fields.
  */
 
-/** One token. A slash is a token by itself, because only the context says if it begins a pattern. */
+/**
+ * Matches one token. A slash is a separate token, because only the context shows whether it begins
+ * a regular expression.
+ */
 const tokenPattern =
   /\s+|\/\/.*|\/\*[\s\S]*?\*\/|'(?:[^'\\]|\\[\s\S])*'|"(?:[^"\\]|\\[\s\S])*"|#?[\p{ID_Continue}$\\]+|\+\+|--|[\s\S]/uy;
 const regExpRest = /(?:[^\\/[\n]|\\.|\[(?:[^\\\]\n]|\\.)*\])+\//y;

@@ -1,5 +1,6 @@
 /**
- * Finds the objects that would change in storage without anyone noticing.
+ * Detects objects that the codecs cannot store faithfully, so that they are rejected instead of
+ * silently losing or exposing data.
  *
  * The encoders store a class instance as its own enumerable properties. That is right for a plain
  * data class. It is wrong if the instance has a `toJSON`, which may hide some of those properties,
@@ -47,7 +48,10 @@ const builtInPrototypes: readonly object[] = [
 /** Base classes that Node.js implements in JavaScript, and whose internals are not the user's data. */
 const platformBases: readonly unknown[] = ['DOMException', 'EventEmitter', 'EventTarget'];
 
-/** The kinds that are stored without their properties. Listing those of a view would be too slow. */
+/**
+ * The kinds of object that are stored without their properties. Typed arrays and other views are
+ * omitted from this list, because enumerating their keys would be too slow.
+ */
 const propertylessKinds: readonly ObjectKind[] = ['map', 'set', 'date', 'regExp', 'buffer'];
 
 /** The advice for hidden state wherever `toJSON` is applied. */
@@ -178,8 +182,8 @@ function inspectClass(prototype: object): ClassFacts | undefined {
   if (prototype === Buffer.prototype) return undefined;
   if (isClass && (isNative(maker) || platformBases.includes(maker.name))) return undefined;
   const parent: object | null = Object.getPrototypeOf(prototype);
-  // The encoders store the private fields of this class (`hiddenFieldsOf`). Users' classes may have
-  // the same name, but not the same base.
+  // Accept the built-in `QuotaExceededError`, because the encoders store its private fields
+  // (`hiddenFieldsOf`). Check the base class too, because a user's class may have the same name.
   if (
     isClass &&
     maker.name === 'QuotaExceededError' &&

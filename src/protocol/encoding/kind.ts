@@ -59,7 +59,10 @@ export function kindOf(value: object, prototype: object | null = prototypeOf(val
   return 'object';
 }
 
-/** Recognizes a subclass that has a tag of its own, such as `QuotaExceededError`. */
+/**
+ * Recognizes a `DOMException` subclass with its own `Symbol.toStringTag`, such as
+ * `QuotaExceededError`.
+ */
 function extendsDomException(prototype: object | null): boolean {
   for (let base = prototype; base !== null; base = Object.getPrototypeOf(base)) {
     if (Object.getOwnPropertyDescriptor(base, Symbol.toStringTag)?.value === 'DOMException')

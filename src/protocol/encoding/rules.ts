@@ -1,4 +1,8 @@
-/** The sets of rules by which the `balsa` codec encodes a value. */
+/**
+ * The rule sets of the `balsa` codec, which determine which objects it rejects and which details it
+ * preserves. There are several, because bytes that earlier releases compare, hash or read must not
+ * change.
+ */
 import { RaftError } from '../../base/errors.js';
 import { rejectHiddenState, rejectToJson } from './hidden-state.js';
 import type { ObjectKind } from './kind.js';
@@ -10,10 +14,12 @@ export interface EncodingRules {
   readonly isFormat8: boolean;
 }
 
-/** The first data format, and version of the state machine's rules, that has `userRules`. */
+/** The first data format (and state machine rules version) in which `userRules` apply. */
 export const userRulesFormat = 8;
 
-/** For the application's values, which must come back as they were given or be rejected. */
+/**
+ * The rules for the application's values, which must either round-trip unchanged or be rejected.
+ */
 export const userRules: EncodingRules = {
   check(object, kind) {
     // The `toJSON` and the private field of balsa's own errors hide no data.
@@ -25,14 +31,16 @@ export const userRules: EncodingRules = {
 };
 
 /**
- * Gives the bytes of data format 7. For balsa's own records, which every release must be able to
- * read, and for the results of log entries that an earlier release has applied.
+ * The rules that produce the bytes of data format 7. They apply to balsa's internal records, which
+ * every release must be able to read, and to the results of log entries that an earlier release has
+ * applied.
  */
 export const format7Rules: EncodingRules = { check: () => undefined, isFormat8: false };
 
 /**
- * For a fingerprint, which is only hashed. The hash must match the ones that are already stored,
- * and it exposes nothing, but two different values must not get the same one.
+ * The rules for the fingerprint of an idempotent write, which is only hashed. They keep format 7,
+ * so that the hash matches those already stored. `toJSON` is allowed because a hash exposes no
+ * data. Hidden state is rejected because two different values would get the same hash.
  */
 export const fingerprintRules: EncodingRules = { check: rejectHiddenState, isFormat8: false };
 

@@ -1,11 +1,12 @@
 /**
- * Computes checksums of a custom state machine's code and configuration. The code is its module,
- * the query of its URL, and the files that it imports. The configuration is the environment
- * variables and the files that the code names. Paths are left out, so a moved application has the
- * same checksums.
+ * Computes checksums of a custom state machine's code and configuration, so that a node can tell
+ * whether they have changed since a command was first applied. The code is its module, the query of
+ * its URL, and the files that it imports. The configuration is the environment variables and the
+ * files that the code names. Paths are left out, so a moved application has the same checksums.
  *
- * The checksums only decide how a replay is checked (`state-machine/receipts.ts`), so simple
- * patterns are enough. Whatever they cannot follow makes the source partial.
+ * The checksums only decide how a replay is checked (`state-machine/receipts.ts`), so the code is
+ * scanned with regular expressions instead of being parsed. If it has a dependency that the scan
+ * cannot resolve, the result is marked `isPartial`, and replays are always checked.
  */
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
@@ -18,7 +19,9 @@ import type { MachineSource } from '../../state-machine/receipts.js';
 /** Matches an import or a `require`, but not `Buffer.from('x')` or a sentence with "from 'x'". */
 const importPattern =
   /(?:(?:[}*]|\b(?:import|as)\s+[\w$]+)\s*from|\bimport\s*\(?|\brequire\s*\()\s*['"]([^'"\n]+)['"]/g;
-/** Matches code whose input may have a computed name, or no name at all. */
+/**
+ * Matches code with inputs that this scan cannot identify, such as a computed import or `argv`.
+ */
 const hiddenInputPattern =
   /\b(?:argv|readFile\w*|getEnvironmentData|globalThis)\b|\b(?:import\(|require\(|env\[)\s*[^'"\s]/;
 const fileNamePattern = /(?<=['"`])[\w./-]+\.\w+(?=['"`])/g;
@@ -87,8 +90,8 @@ function resolveImport(name: string, parent: string): string | undefined {
 }
 
 /**
- * Returns the files that stand for a package which only `import` can resolve: its manifest, and its
- * entry points if it is a link to the application's own code.
+ * Returns the files to checksum for a package that `require` cannot resolve, such as an ESM-only
+ * one: its manifest, and also its entry points if it is a link to the application's own code.
  */
 function packageFilesOf(name: string, parent: string): string[] {
   const [packageName] = /^(?:@[\w.-]+\/)?\w[\w.-]*/.exec(name) ?? [];

@@ -1,5 +1,6 @@
 /**
- * The file in which a node stores the receipts of its custom state machines
+ * The file in which a node stores the receipts of its custom state machines. A receipt holds
+ * checksums of what a batch of commands did, so that a later replay can be verified
  * (`state-machine/receipts.ts`).
  *
  * A receipt is written before the response, so it survives the death of the process. The file is
@@ -11,7 +12,7 @@ import { crc32 } from '../../base/runtime/builtins.js';
 import { type Receipt, readReceipts, receiptBytes, writeReceipt } from '../../protocol/receipt.js';
 import { nodeFileSystem, type OpenFile } from '../../storage/file-system/file-system.js';
 
-/** Where the receipts of a cluster are. Structured-cloneable. */
+/** The directories that contain a cluster's receipt files. Structured-cloneable. */
 export interface ReceiptPlaces {
   readonly clusterId: string;
   /** The directory of this node. */
@@ -22,8 +23,8 @@ export interface ReceiptPlaces {
 
 const fileName = 'machines.receipts';
 /**
- * The number of entries whose receipts are kept although the node's snapshot covers them. Other
- * nodes may have older snapshots, and their own receipts have no state checksums.
+ * The number of entries before the node's snapshot whose receipts are kept. Other nodes may have
+ * older snapshots and need these receipts, because only a leader records state checksums.
  */
 const spareEntries = 1024;
 /** A file with fewer receipts than this is not worth trimming. */

@@ -115,8 +115,7 @@ export class Timekeeper {
   dueMs(): number {
     const { replica, space, self, members } = this.#options;
     const { dueTicks } = replica;
-    // A waiting client must also wake a quiescent node that has a timer of its own, such as for a
-    // TTL.
+    // A waiting client must also wake a quiescent node that has its own timer, such as for a TTL.
     const isAsleep = dueTicks > 1 && replica.isQuiescent;
     const isAwaited = isAsleep && !space.mayQuiesce(self.actor, members.actors);
     return Math.min(this.#ticks.dueMs(isAwaited ? 1 : dueTicks), replica.writeHold.dueMs);

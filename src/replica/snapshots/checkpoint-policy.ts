@@ -109,8 +109,9 @@ const burstBytesMin = 4 * mebi;
  */
 const burstLog = { bytesPerStateByte: 32, stateBytesMin: mebi / 2 } as const;
 /**
- * An idle node shrinks its log files if their excess is more than this many snapshots, plus this
- * fraction of `checkpointBytes`. Two segments may be twice as large as a snapshot even afterwards.
+ * An idle node shrinks its log files if `excessBytes` is above the size of this many snapshots plus
+ * this fraction of `checkpointBytes`. The slack is needed because even after shrinking, two
+ * segments may remain, each up to twice as large as a snapshot.
  */
 const idleSlack = { snapshots: 4, checkpointFraction: 1 / 4 } as const;
 /** A state of this size or more is never saved just to shorten replay. */

@@ -31,7 +31,7 @@ interface IdleParts {
 
 export class IdleEntries {
   readonly #parts: IdleParts;
-  /** The end of the log after the last attempt, and the attempts since any other entry. */
+  /** The last log index after the latest no-op, and the number of no-ops since any other entry. */
   #attempts = { lastLogIndex: 0, count: 0 };
 
   constructor(parts: IdleParts) {

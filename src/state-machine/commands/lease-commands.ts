@@ -5,9 +5,8 @@
  * first one in the queue holds the lock. A lease can have an _owner_, a client thread, and then
  * lasts as long as that thread lives.
  *
- * The owner gives each of its leases a _local lease id_ of its own choosing. With that id it can
- * release a lease even if it never received the response, and a duplicate command does not open a
- * second lease.
+ * The owner chooses a _local lease id_ for each of its leases. With that id it can release a lease
+ * even if it never received the response, and a duplicate command does not open a second lease.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';

@@ -25,7 +25,10 @@ const revisionsPerMs = 4_000;
  * The limit on the target revision, reached in 2087. It leaves space for a thousand more `step`s.
  */
 const targetMax = 2 ** 53 - 2 ** 50;
-/** The jump to use if the wall clock is implausible. Logs depend on it, so it must never change. */
+/**
+ * The jump to use if the wall clock is implausible. Replaying existing logs depends on this value,
+ * so it must never change.
+ */
 const step = 2 ** 40;
 
 /** Returns the revision to which a store skips if it is created or restored at `wallClockMs`. */

@@ -15,7 +15,7 @@ import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
 export interface DiskFaults {
   /**
    * The random seed that decides when disk faults occur. If you inject the faults into several
-   * nodes at once, the first node uses this seed, the second uses this seed plus 1, and so on.
+   * nodes in one call, the first node uses this seed, the second uses this seed plus 1, and so on.
    * Default: the cluster's seed.
    */
   readonly seed?: number;

@@ -40,7 +40,7 @@ const common = {
 
 type Options = ValuesOf<typeof common>;
 
-/** The benchmarks that answer a user's question, under their headings in the help. */
+/** The benchmarks that are most useful to users, grouped by their headings in the help. */
 const featured: Readonly<Record<string, readonly string[]>> = {
   'See how Raft handles failures:': ['failover', 'downtime', 'reelection'],
   'Plan a deployment:': ['etcd', 'outgrow', 'single'],

@@ -1,5 +1,5 @@
 /**
- * Keeps `balsa set` and `balsa delete` away from the internal keys of queues, caches and
+ * Prevents `balsa set` and `balsa delete` from changing the internal keys of queues, caches and
  * idempotency records, unless the user passes `--allow-internal`.
  */
 import type { KeyRange, Store } from '../../../api/store.js';
@@ -41,8 +41,8 @@ export async function checkRange(
   const overlaps = [internalPrefixes.queue, internalPrefixes.cache]
     .filter((prefix) => prefix.startsWith(own))
     .map((prefix) => ({ ...range, prefix }));
-  // The first key of the whole range shows whether the range lies inside an internal prefix. That
-  // includes the idempotency records, which are hidden from a range that starts before them.
+  // Also check the first key of the whole range, in case the range lies inside an internal prefix.
+  // Idempotency records need no other check, because a range that starts before them skips them.
   for (const part of [...overlaps, range]) {
     for await (const key of store.keys(part, { limit: 1, signal })) {
       const owner = ownerOf(key);

@@ -2,8 +2,8 @@
  * Turns the key presses in `balsa top` into `Order`s, actions such as "crash n2". It also holds the
  * two prompts: for a node's name, and for confirming a fault.
  *
- * A terminal reports a key that is held down as many presses. A hotkey therefore acts only once
- * until it has been left alone for a moment, and not at all while its previous order is running.
+ * A terminal reports a key that is held down as many presses. A hotkey is therefore ignored if it
+ * follows the same key within `repeatMs`, or while its previous order is still running.
  */
 import type { Clock } from '../../../base/time/clock.js';
 import { leadersOf } from '../../../lab/recording/headline.js';
@@ -43,7 +43,9 @@ export class Hotkeys {
     return (this.confirmation.line ?? this.question.line) !== undefined;
   }
 
-  /** Handles a key at once, and resolves when the order that it caused, if any, has finished. */
+  /**
+   * Handles a key immediately, and resolves when the order that it caused, if any, has finished.
+   */
   async press(key: string): Promise<void> {
     const atMs = this.#parts.clock.nowMs();
     const isRepeat = key === this.#last?.key && atMs - this.#last.atMs < repeatMs;

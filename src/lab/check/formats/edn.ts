@@ -19,7 +19,7 @@ import { atomOf, isTag, taggedOf } from './edn-atoms.js';
 
 /** Whitespace, commas and comments. */
 export const gap: RegExp = /[\s,]+|;[^\n]*/y;
-/** One token, except that of a string it matches only the opening quote. */
+/** Matches one token. For a string, it matches only the opening quote. */
 export const token: RegExp =
   /#[{_]|[()[\]{}"]|\\.[^\s,;"()[\]{}\\]*|[^\s,;"()[\]{}][^\s,;"()[\]{}\\]*|$/y;
 const closers = new Map(Object.entries({ '(': ')', '[': ']', '{': '}', '#{': '}' }));
@@ -29,7 +29,10 @@ const depthMax = 500;
  * Each level of nesting doubles their escapes, so without a limit they grow exponentially.
  */
 const quoted = { lengthMin: 2 ** 16, lengthPerCharacter: 64 };
-/** The keywords that keep only their name as map keys, since no JSON text can be mistaken for it. */
+/**
+ * Matches the keywords that can drop their colon when used as map keys. Other keys are converted to
+ * JSON text, so these names must not look like JSON.
+ */
 const plainKeyword = /^:(?!(?:true|false|null)$)[a-zA-Z]/;
 
 /**

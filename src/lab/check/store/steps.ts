@@ -1,6 +1,7 @@
 /**
- * The steps in which the linearizability checker describes an operation on the store, and what can
- * be told from them without knowing the store's contents. `store-model.ts` applies them.
+ * Defines the primitive steps, such as checks, reads and writes, into which the linearizability
+ * checker breaks down a store operation. The functions here analyze steps without knowing the
+ * store's contents. `store-model.ts` executes them.
  */
 import type { SeenEntry } from '../fields.js';
 

@@ -47,7 +47,7 @@ export function draftOf(value: unknown, codec: CodecName): Draft {
 }
 
 /**
- * Returns the value that an edited draft of `before` stands for. Throws `RAFT_INVALID_OPTION` if
+ * Returns the value that an edited draft of `before` represents. Throws `RAFT_INVALID_OPTION` if
  * `before` is read-only, or if the text is invalid or has another type. `null` can become any type.
  */
 export function parseDraft(text: string, before: unknown, codec: CodecName): unknown {

@@ -35,7 +35,8 @@ export function codecOf(store: Store): CodecName {
 /** Reads what the editor shows for a key. */
 export async function openKey(store: Store, key: string): Promise<EditedKey> {
   const entry = await store.entry(changeableKey('edit', key));
-  // A change of the TTL gives the key a new revision, so `saveKey` notices one between these reads.
+  // The key may change between these two reads. Even a TTL change gives it a new revision, so
+  // `saveKey` then reports a conflict.
   const ttlMs = await store.ttl(key);
   if (entry === undefined || ttlMs === undefined) throw refusal('edit', key, missing);
   return {

@@ -125,7 +125,8 @@ export class CallTracker {
     return this.#send(call, traits, fault, once === undefined ? send : sendDetectingDuplicate).then(
       (value) => {
         this.#recordOwnership(call, traits, value);
-        // Others may react to a write before its response has arrived.
+        // Estimate when the write took effect. That is before its response arrives, and other
+        // clients may already have reacted to it.
         if (traits.writes && method !== 'lock')
           call.tookEffectAt ??= Math.max(begunAt + 1e-6, thread.nowMs() - bed.hopMsMax);
         end('ok', () => resultText(call, value));
@@ -221,7 +222,10 @@ export class CallTracker {
     throw connectionError(loss, thread, optionsOf(call).once);
   }
 
-  /** Whether the call writes a key of an adapter or a cache, which etcd never applies late. */
+  /**
+   * Whether the call uses a key of an adapter or a cache. On etcd, writes to such keys are
+   * protected against taking effect after their call has rejected.
+   */
   #isProtected(call: Call): boolean {
     return [call, ...(call.steps ?? [])].flatMap(keysOf).some((target) => {
       const { prefix, gte, gt } = Object(target);

@@ -1,7 +1,7 @@
 /**
- * Describes a store call in the terms that matter for choosing its faults: what it does, what its
- * client has to lose, and what happens around it. `faults/variants.ts` uses these traits to rank
- * the faults that a call can get.
+ * Describes a store call in the terms that matter for choosing its faults: what it does, which
+ * locks or leases its client holds, and which calls precede and follow it. `faults/variants.ts`
+ * uses these traits to rank the faults that a call can get.
  */
 import { type BegunCall, type Call, featureOf, isWrite } from './call.js';
 import { argumentOf, keysOf, namedCalls, rowOf } from './call-table.js';
@@ -24,14 +24,17 @@ export interface CallTraits {
   readonly isClaim: boolean;
   /**
    * Whether the call adds an entry to the Raft log, as writes, locks and leases do. A transaction
-   * counts until it has ended without a write.
+   * is assumed to write unless it has finished without doing so.
    */
   writes: boolean;
   /** Whether applying the call twice is the same as applying it once. */
   readonly isIdempotent: boolean;
   /** Whether the store retries the call through faults, so that the application sees only a delay. */
   readonly isRetried: boolean;
-  /** What can become of the write if its connection to etcd breaks. Empty if it cannot break. */
+  /**
+   * The possible outcomes of the write if its etcd connection breaks. Empty if `connection-loss`
+   * does not apply to the call.
+   */
   fates: readonly Fate[];
   /** The longest time for which etcd could delay the call, or 0 if it cannot be delayed. */
   readonly delayMsMax: number;
@@ -53,7 +56,7 @@ export interface CallTraits {
   /** Whether the client has written before. */
   readonly hasWritten: boolean;
 
-  // The remaining traits are known only afterwards.
+  // The remaining traits are final only after the call has completed.
 
   /** The groups of keys that the call used, such as `order/`. A transaction has none at first. */
   groups: readonly string[];
@@ -94,7 +97,7 @@ interface Settings {
   readonly exactlyOnce: boolean;
   readonly requestTimeoutMs: number;
   readonly isTest: boolean;
-  /** Whether etcd never applies this write late. */
+  /** Whether the write is protected against taking effect after its call has rejected. */
   readonly isProtected: (call: Call) => boolean;
 }
 
@@ -137,7 +140,8 @@ export function traitsOf(
 }
 
 function fatesOf(call: Call, isProtected: Settings['isProtected']): Fate[] {
-  // A transaction cannot be held back, because its callback must not run after it has rejected.
+  // A transaction cannot take effect late, because its callback must not run after the call has
+  // rejected.
   if (call.method === 'transaction') return ['done'];
   return isProtected(call) ? ['done', 'lost'] : ['done', 'lost', 'late'];
 }
@@ -151,8 +155,9 @@ function originOf(call: BegunCall): CallTraits['origin'] {
 }
 
 /**
- * Returns the first parts of a call's keys. Two calls may conflict if they share one. A lock or a
- * state machine counts as a key of its name.
+ * Returns the groups of a call's keys. A key's group is the text before its first `/`, `:` or `.`.
+ * Two calls may conflict if they share a group. The name of a lock or a state machine is treated as
+ * a key.
  */
 export function keyGroupsOf(call: Call): string[] {
   const steps = [call, ...(call.steps ?? []).slice(0, keysMax)];

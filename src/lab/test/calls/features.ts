@@ -49,7 +49,10 @@ export interface FeatureHost {
  * which never finishes cannot suppress all faults.
  */
 const sparedPointsMax = 250;
-/** One in this many seeds spares nothing. It is an odd seed, because those combine faults. */
+/**
+ * One in this many seeds ignores requests to spare work. These are odd seeds, which inject
+ * combinations of faults.
+ */
 const unsparedEvery = 4;
 const warningsMax = 3;
 

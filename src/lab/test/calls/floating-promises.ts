@@ -1,6 +1,7 @@
 /**
- * Follows the result of an operation through the promises that wait for it, and finds out whether it
- * ends in a _floating_ promise: one that nothing awaits, catches or races.
+ * Detects _floating_ promises, which nothing awaits, catches or races, so that `forgotten-work.ts`
+ * can report a missing `await`. The result of an operation (the _cause_) is followed through the
+ * promises that wait for it, to see whether the chain ends in a floating one.
  *
  * Async hooks report when a promise is resolved, and when a callback of a promise runs. A promise
  * that is resolved and then runs no callback is floating. `await`, `catch` and `Promise.race` also
@@ -89,7 +90,8 @@ export class FloatingPromises<Cause> implements Disposable {
     this.#pass(triggerAsyncId(), id);
     this.#unused.delete(triggerAsyncId());
     if (id >= this.#firstNewId) return;
-    // Adopting another promise counts as a callback. Only a derived promise has had one before.
+    // A callback also runs for a promise when it adopts the state of another promise, so one
+    // callback proves nothing. A second one shows that the promise is derived.
     this.#unused.delete(id);
     if (this.#called.has(id)) this.#derived.set(id, executionAsyncResource());
     this.#called.add(id);

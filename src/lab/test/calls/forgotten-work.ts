@@ -2,11 +2,11 @@
  * Fails a seed of `simulate` whose test has returned without awaiting a `sim.run`, or a call to a
  * store, queue or cache. Whatever that work would have checked or written was never tested.
  *
- * A correct test may leave work pending too. Pending work is only a suspect in a run without random
- * faults, or if it began at the very instant at which the test returned. The simulation then runs
- * on for a while, and a suspect was forgotten if its result ends in a floating promise
- * (`floating-promises.ts`). That never happens to the loser of a race, to work with a `catch`
- * handler, or to an endless task such as a worker, a watch or a heartbeat.
+ * A correct test may leave work pending too. Pending work therefore becomes a _suspect_ only if the
+ * run had no random faults, or if the work began at the virtual time at which the test returned.
+ * The simulation then continues for a while, and a suspect counts as forgotten if its result ends
+ * in a floating promise (`floating-promises.ts`). That never happens to the loser of a race, to
+ * work with a `catch` handler, or to an endless task such as a worker, a watch or a heartbeat.
  */
 import { RaftError } from '../../../base/errors.js';
 import type { FeatureObserver } from '../../../base/runtime/simulated.js';
@@ -39,7 +39,7 @@ export interface Work {
   hasFailed: boolean;
 }
 
-/** The state of the check while the simulation runs on. */
+/** The state of the check while the simulation continues after the test has returned. */
 interface Inquiry {
   readonly promises: FloatingPromises<Work>;
   readonly suspects: readonly Work[];
@@ -50,7 +50,10 @@ interface Inquiry {
 /** The steps for which a suspect may run before it counts as a background task. */
 const stepsMax = 10_000;
 const shownMax = 8;
-/** The cleared suspects of each simulation, so that only one seed has to wait for them. */
+/**
+ * For each call of `simulate`, the suspects that turned out not to be forgotten. Later seeds skip
+ * them instead of waiting for them again.
+ */
 const cleared = new WeakMap<object, Set<string>>();
 
 export class ForgottenWork {
@@ -59,7 +62,9 @@ export class ForgottenWork {
   readonly #world: World;
   /** The pending work, with the promise that the application has for it. */
   readonly #pending = new Map<Work, object>();
-  /** For each line of each process, its `timersFired` when it first ran. */
+  /**
+   * For each call site in each process, the process's `timersFired` at the first call from there.
+   */
   readonly #firstUses = new Map<string, number>();
   #inquiry: Inquiry | undefined;
 
@@ -67,7 +72,10 @@ export class ForgottenWork {
     this.#world = world;
   }
 
-  /** Returns the promise to give to the application for a call, or without one for a `sim.run`. */
+  /**
+   * Starts tracking a call, or a `sim.run` if `call` is omitted. Returns the promise that the
+   * application gets in place of `result`.
+   */
   watch<T>(thread: Process, site: CallSite, result: Promise<T>, call?: Call): Promise<T> {
     if (call && featureOf(call)) return result;
     const id = idOf({ thread, site });
@@ -120,7 +128,7 @@ export class ForgottenWork {
   }
 
   /**
-   * Runs the simulation on, and resolves to an error if any of the suspects was forgotten.
+   * Continues the simulation, and resolves to an error if any of the suspects was forgotten.
    * `unhandled` collects the unhandled rejections of the run.
    */
   async finish(
@@ -163,7 +171,10 @@ export class ForgottenWork {
   }
 }
 
-/** Whether a process has at most finished a round of a polling loop that the test told to stop. */
+/**
+ * Whether the process's calls since the test returned could be just the last iteration of a polling
+ * loop: each one repeats an earlier call, and no call site occurs twice.
+ */
 function hasOnlyStopped(process: Process, late: readonly Work[]): boolean {
   const calls = late.filter(({ thread, call }) => call && thread === process);
   const sites = new Set(calls.map(({ site }) => site));
@@ -179,7 +190,7 @@ function isIdle({ runs, calls, timers }: Process): boolean {
 }
 
 function forgottenError(forgotten: readonly Work[]): RaftError {
-  // A run explains the calls that its client was making.
+  // If a `sim.run` is reported, omit the pending calls of its client.
   const running = forgotten.filter(({ call }) => call === undefined).map(({ thread }) => thread);
   const lines = forgotten
     .filter(({ call, thread }) => call === undefined || !running.includes(thread))

@@ -142,7 +142,7 @@ class TrackedStore {
           );
           return this.#finish(call, site, result as Promise<unknown>);
         });
-        // A pending `next` is how a watch waits.
+        // A watch normally has a pending `next`, so that does not count as forgotten work.
         if (call.method === 'watch') return tracked;
         return this.#bed.work.watch(this.#thread, site, tracked, call);
       };

@@ -1,10 +1,12 @@
 /**
- * Generates the random combinations of faults that `simulate` injects after the single ones.
+ * Generates the random combinations of faults that `simulate` injects, to find bugs that no single
+ * fault reveals. The choice is based on the _survey_, a record of the calls that the test makes
+ * without faults (`survey.ts`). A _variant_ is a specific form of a fault (`variants.ts`).
  *
- * A combination starts with a promising single fault, whose variant may recur at other calls.
- * Further faults hit the calls that react to a fault, and a few calls anywhere. The calls that react
- * are the client's next ones, such as a retry, and those that the survey never saw, such as recovery
- * code.
+ * A combination starts with one high-priority fault, whose variant may recur at other calls.
+ * Further faults target the calls that react to a fault: the client's next calls, such as a retry,
+ * and calls that are not in the survey, such as those of recovery code. A few more faults hit
+ * random calls.
  */
 import type { Prng } from '../../../base/prng.js';
 import { drawnFault, type FaultSource } from './drawn-fault.js';
@@ -12,7 +14,10 @@ import type { InjectionPoint } from './injection-points.js';
 import type { Survey } from './survey.js';
 import type { Variant } from './variants.js';
 
-/** A single fault: a variant, aimed at the point of this kind and rank. */
+/**
+ * A single fault: a variant, and the surveyed injection point that it targets. In later runs, that
+ * point is recognized by its `kind` and `rank` (its position among the points of that kind).
+ */
 export interface Aim {
   readonly variant: Variant;
   readonly example: InjectionPoint;
@@ -28,7 +33,7 @@ interface Targets {
   readonly weightOf: (variant: Variant, point: InjectionPoint) => number;
 }
 
-/** The weight from which a fault counts as likely to reveal a bug. */
+/** A fault with at least this weight is _telling_, that is, likely to reveal a bug. */
 const telling = 0.5;
 /** The number of calls of each kind that count as the start of a loop. */
 const earlyRanks = 3;
@@ -40,7 +45,8 @@ const sweepRate = 0.6;
 const sweptRounds = 40;
 /**
  * The probability of a fault at a call that the survey never saw, after an earlier fault. Before
- * any fault it is half as high: such a call belongs to a random workload or to a lost race.
+ * any fault it is half as high: such a call is not recovery code, and is due only to a random
+ * workload or a different race outcome.
  */
 const recoveryRate = 0.7;
 
@@ -56,7 +62,8 @@ const extraCounts = [0, 0, 0.5, 1, 2, 4];
 export function combination(prng: Prng, targets: Targets): FaultSource {
   const { survey, variants } = targets;
   const first = pickWeighted(prng, targets.singles, ({ priority }) => priority ** 2);
-  // The single faults hit the ends of a loop. Its bug may lie at any one round in between.
+  // Single faults target the first and last iterations of a loop, but a bug may need a fault in
+  // between, so sometimes pick a random iteration.
   const rounds = first === undefined ? 0 : survey.countOf(first.example.kind);
   const isInLoop = rounds > earlyRanks && prng.chance(midLoopRate);
   const firstRank = isInLoop ? prng.int(1, rounds) : first?.example.rank;
@@ -64,7 +71,7 @@ export function combination(prng: Prng, targets: Targets): FaultSource {
   let sweepsLeft = isSweep ? sweptRounds : 0;
   const recurrenceRate = prng.pick(recurrenceRates);
   const retryRate = prng.pick(retryRates);
-  // A long run has room for more faults.
+  // Longer runs get more faults.
   const extras = prng.pick(extraCounts) * Math.max(1, Math.sqrt(survey.size / 20));
   // Swarm testing: each seed favours some variants, so that those coincide more often.
   const favoured = new Set(variants.filter(() => prng.chance(0.4)));
@@ -89,7 +96,7 @@ export function combination(prng: Prng, targets: Targets): FaultSource {
     const count = survey.countOf(kind);
     const isRecovery =
       count === 0 && rank <= 2 && prng.chance(faults > 0 ? recoveryRate : recoveryRate / 2);
-    // Recovery code is as likely to fail under one telling fault as under another.
+    // Cap the weights, so that all telling faults are equally likely to hit recovery code.
     if (isRecovery || (hit.has(client) && prng.chance(retryRate)))
       return pickWeighted(prng, variants, (one) => Math.min(weightOf(one), telling) ** 2);
     const mayRecur = first && rank <= earlyRanks && weightOf(first.variant) >= telling;
@@ -110,12 +117,17 @@ export function combination(prng: Prng, targets: Targets): FaultSource {
   };
 }
 
-/** Whether the fault affects just one write, so that a loop can meet it in every round. */
+/**
+ * Whether the fault affects just one write, so that it can be repeated in every loop iteration.
+ */
 function isSweeping(variant: Variant | undefined): boolean {
   return variant?.fate !== undefined || variant?.at === 'write';
 }
 
-/** Completes a call that is just beginning with what the survey saw after a similar one. */
+/**
+ * Fills in the traits that are known only after a call has completed, by copying them from a
+ * similar call in the survey. The call at `point` is just beginning.
+ */
 function withHindsight(point: InjectionPoint, { subject }: InjectionPoint): InjectionPoint {
   if (typeof subject === 'string' || typeof point.subject === 'string') return point;
   const { groups, isOverlapped, acquires, acquiresLease, gapMs } = subject;

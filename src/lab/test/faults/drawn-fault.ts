@@ -13,9 +13,12 @@ export interface DrawnFault {
   readonly delayMs: number;
   /** Whether the call wrote in the survey. That matters for a transaction, which may only read. */
   readonly expectsWrite: boolean;
-  /** The length of the surveyed run, which a long pause outlasts. */
+  /** The virtual duration of the surveyed run. A long pause is made longer than this. */
   readonly spanMs: number;
-  /** Seeds the fault's remaining details, such as its length. 0 selects the most telling ones. */
+  /**
+   * Seeds the fault's remaining details, such as its length. 0 selects those most likely to reveal
+   * a bug.
+   */
   readonly choice: number;
 }
 
@@ -28,14 +31,20 @@ export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
   return ({ id }) => byPoint.get(id);
 }
 
-/** A variant for an injection point, with a similar point that the survey saw to its end. */
+/**
+ * A variant and the injection point that gets it. `example` is a similar point from the survey,
+ * whose traits are complete because its call has finished.
+ */
 interface Choice {
   readonly variant: Variant;
   readonly point: InjectionPoint;
   readonly example: InjectionPoint;
 }
 
-/** Completes a fault. Without `prng`, it gets the most telling details. */
+/**
+ * Creates a fault with random details. Without `prng`, it gets the details that are most likely to
+ * reveal a bug.
+ */
 export function drawnFault(
   { variant, point, example }: Choice,
   { spanMs }: Survey,

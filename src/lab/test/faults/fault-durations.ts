@@ -120,9 +120,9 @@ export class FaultDurations {
    * Returns the duration of a long pause. `choice` is a random number in [0, 1). Half of the pauses
    * outlast the longest TTL, a quarter outlast a random TTL, and the rest last `longMs`.
    *
-   * A pause is meant to let another client take over. It lasts for two TTLs, so that the successor
-   * has a whole TTL for its work. `spanMs`, the length of a run without faults, counts like a TTL,
-   * so that the pause also outlasts the sleeps of other clients.
+   * The purpose of a pause is to let another client take over. It lasts for two TTLs, so that the
+   * successor has a whole TTL for its work. `spanMs`, the length of a run without faults, is
+   * treated as a TTL too, so that the pause also outlasts the sleeps of other clients.
    */
   pauseMs(choice: number, spanMs: number): number {
     const times = 2;

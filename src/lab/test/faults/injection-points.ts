@@ -1,6 +1,7 @@
 /**
  * The injection points of `simulate`: the events at which a random fault may begin. Every store
- * call is one. So are a client's first look at the wall clock and the application's first TTL.
+ * call is one. So are a client's first read of the wall clock and the application's first use of a
+ * TTL.
  *
  * Points are grouped into kinds. Two calls are of the same kind if they come from the same place in
  * the source and use similar keys and options. Faults are aimed at kinds, so that a line that runs
@@ -23,7 +24,10 @@ export interface InjectionPoint {
   readonly subject: CallTraits | 'wall clock' | 'first TTL';
 }
 
-/** The number of forms of a call that are told apart for one place in the source. */
+/**
+ * The maximum number of distinct forms (key prefix and option names) per call site. Calls with
+ * further forms share one kind.
+ */
 const formsMax = 8;
 
 export class InjectionPoints {
@@ -56,8 +60,9 @@ export class InjectionPoints {
   }
 
   /**
-   * Returns the kind of a call. An application may make all its calls through one function, so the
-   * start of the key and the names of the options count as well as the place.
+   * Returns the kind of a call, which consists of its call site, its key prefix and the names of
+   * its options. The call site alone is not enough, because an application may make all its calls
+   * through one helper function.
    */
   kindOf(call: BegunCall): string {
     const place = `${call.method} ${call.site.id} ${call.outer?.site.id ?? ''}`;

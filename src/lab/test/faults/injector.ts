@@ -30,7 +30,7 @@ const skewsMs = [600_000, 40_000, 2_000, 50].flatMap((ms) => [ms, -ms]);
 const briefMs = [400, 20, 100, 1_500];
 /** The possible delays of a slow call, or of a write that takes effect after its call has failed. */
 const lateMs = [400, 2, 10, 10, 50, 1_500];
-/** The possible durations for which a reader is kept away from a compaction. */
+/** The possible durations for which a `compaction` fault pauses or cuts off a reader. */
 const awayMs = [4_000, 100, 400, 1_500];
 /** The longest ordinary pause. A longer one is managed by a `LongPause`. */
 const pauseMsMax = 140_000;
@@ -40,10 +40,10 @@ const fates: Readonly<Record<Fate, string>> = {
   late: 'but the write is applied later',
 };
 
-/** Called at the end of every call. Returns true once it needs no more calls. */
+/** Called at the end of every store call. Returns true to unregister itself. */
 type CallListener = (thread: SimThread, traits: CallTraits, result: 'ok' | 'failed') => boolean;
 
-/** A fault with its victim, and the source of its details. */
+/** A fault together with the call that it targets. `prng` picks the fault's details. */
 interface Hit extends DrawnFault, Attempt {
   readonly prng: Prng;
   readonly onEffect: () => void;
@@ -89,8 +89,8 @@ export class Injector {
   }
 
   /**
-   * Injects a fault that hits a call, and calls `onEffect` when it takes effect. Returns what
-   * remains to do for the sender of the call.
+   * Injects a fault that hits a call, and calls `onEffect` when it takes effect. Returns the delay
+   * or connection loss, if any, that `CallTracker` must apply when it sends the call.
    */
   inject(fault: DrawnFault & Attempt, onEffect: () => void): CallFault | undefined {
     const { thread, call, traits } = fault;
@@ -160,7 +160,8 @@ export class Injector {
         return traits === hit.traits;
       });
     } else if (lasts === 'overtaken') {
-      // A holder is overtaken when another client takes over, and any other client by a write.
+      // Heal the fault after other clients have made one to three writes. If the victim has a lock,
+      // a lease or a key with a TTL, start counting only when another client acquires one.
       const { owns, acquires } = hit.traits;
       let writesLeft = pick([1, 2, 3], hit);
       let isTakenOver = !owns && !acquires;
@@ -194,7 +195,7 @@ export class Injector {
     return pause.heal;
   }
 
-  /** Keeps a reader away, and compacts the history shortly before it returns. */
+  /** Pauses or cuts off a reader, and compacts the history shortly before that fault heals. */
   #compactBehind(hit: Hit): Heal {
     const bed = this.#bed;
     const forMs = pick(awayMs, hit);
@@ -249,7 +250,10 @@ export class Injector {
   }
 }
 
-/** Picks one of a fault's possible details. A single fault gets the first, most telling one. */
+/**
+ * Picks one of a fault's possible details. A fault that is not part of a combination has a `choice`
+ * of 0 and gets the first option, which is the most likely to reveal a bug.
+ */
 function pick<T>(options: readonly T[], { choice, prng }: Hit): T {
   return choice === 0 ? (options[0] as T) : prng.pick(options);
 }

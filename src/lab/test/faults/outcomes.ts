@@ -17,7 +17,10 @@ export interface Attempt {
   readonly traits: CallTraits;
 }
 
-/** Whether a fault that is about to begin finds the situation that its outcome needs. */
+/**
+ * Whether a fault that is about to begin can produce its outcome. For example, `lease-lost`
+ * requires that the client holds a lock or a lease.
+ */
 export function isOnTarget({ variant, thread, call, traits }: Attempt, bed: TestBed): boolean {
   const { name, at, outcome } = variant;
   if (at === 'during' && !thread.calls.has(call)) return false;
@@ -38,7 +41,7 @@ export function isOnTarget({ variant, thread, call, traits }: Attempt, bed: Test
 /** Whether a call that has just ended was unaffected by a fault that began during it. */
 export function wasUnaffected({ variant, thread, call, traits }: Attempt): boolean {
   if (variant.fate !== undefined) return !traits.hasFailed;
-  // A slow call is always held back, even if the application aborts it at once.
+  // A slow call is always held back, even if the application aborts it immediately.
   if (variant.name === 'slow-call') return false;
   const isOfMessage = variant.outcome === 'request-lost' || variant.outcome === 'late';
   return isOfMessage && thread.nowMs() === call.begunAt;

@@ -1,11 +1,12 @@
 /**
  * Decides which random faults each seed of `simulate` gets. `seeded-faults.ts` then injects them.
  *
- * The plan lists every pair of a surveyed call (`survey.ts`) and a fault that applies to it
- * (`variants.ts`), the most promising first. The first seeds each inject one of these single
- * faults. After that, every second seed injects a random combination instead (`combination.ts`),
- * because a long program has more single faults than a test has seeds. Once the list is exhausted,
- * all seeds do.
+ * The test first runs without faults, and the _survey_ (`survey.ts`) records its calls. The plan
+ * lists every pair of a surveyed call and a fault that applies to it (`variants.ts`), ordered by
+ * how likely it is to reveal a bug. The first seeds each inject one of these single faults. After
+ * that, every second seed injects a random combination instead (`combination.ts`), because a long
+ * program has more single faults than a test has seeds. Once the list is exhausted, all seeds
+ * inject combinations.
  *
  * A seed's faults depend only on its number and on the survey, not on the seeds before it, so any
  * seed can be repeated alone.
@@ -20,9 +21,12 @@ import { type Variant, variants } from './variants.js';
 
 /** The number of seeds that inject single faults before the first combination. */
 const leadingSingles = 14;
-/** How much a fault loses in priority at each further example of the same kind of call. */
+/** The factor that lowers a fault's priority for each further call of the same kind. */
 const repeatFactor = 0.35;
-/** How much it loses for each earlier fault of the same variant, or at the same kind of call. */
+/**
+ * The factor that lowers a fault's priority for each earlier fault with the same variant or kind of
+ * call.
+ */
 const spreadFactor = 0.88;
 export class FaultPlan {
   readonly #survey: Survey;
@@ -46,7 +50,8 @@ export class FaultPlan {
       spread(aims, ({ variant }) => variant),
       ({ example }) => example.kind,
     );
-    // Seed 1 repeats the surveyed run up to its fault, so that fault is sure to find its call.
+    // Give seed 1 a fault that targets a call. That seed repeats the surveyed run until its fault
+    // begins, so the fault is certain to reach the call.
     const at = Math.max(
       0,
       singles.findIndex(({ variant }) => variant.outcome !== undefined),
@@ -98,7 +103,8 @@ export class FaultPlan {
   #weightOf(variant: Variant, { client, subject }: InjectionPoint): number {
     const survey = this.#survey;
     if (typeof subject === 'string') return variant.weight(subject);
-    // The test's own calls set up and check the data, unless they are all there is.
+    // The test function's own calls only set up and check the data, so they get faults only if no
+    // client makes any calls.
     if (subject.isTest && survey.clients.size > 0) return 0;
     const previous = { groups: subject.previousGroups ?? [], writes: false };
     return variant.weight({
@@ -111,7 +117,10 @@ export class FaultPlan {
   }
 }
 
-/** Sorts faults by priority, and moves those back that resemble earlier ones in some respect. */
+/**
+ * Sorts faults by priority, but demotes each one that has the same `respectOf` value as an earlier
+ * one, so that the first seeds try a variety of faults.
+ */
 function spread(aims: readonly Aim[], respectOf: (aim: Aim) => unknown): Aim[] {
   const byPriority = (one: Aim, other: Aim): number => other.priority - one.priority;
   const factors = new Map<unknown, number>();

@@ -22,7 +22,7 @@ import { Injector } from './injector.js';
 import { isOnTarget, wasUnaffected } from './outcomes.js';
 import type { Survey } from './survey.js';
 
-/** Where a run's faults come from, and who else wants to know about its calls. */
+/** The source of a run's faults, and the optional recorders of its calls. */
 export interface FaultSetup {
   readonly faults: FaultSource;
   readonly survey?: Survey | undefined;
@@ -38,7 +38,10 @@ export class SeededFaults implements FaultHooks {
   readonly #setup: FaultSetup;
   readonly #injector: Injector;
   readonly #points = new InjectionPoints();
-  /** For each pending call whose outcome has been counted: the check of that count. */
+  /**
+   * For each pending call whose outcome has been counted in the coverage: a function that removes
+   * that count if the fault did not affect the call.
+   */
   readonly #recounts = new WeakMap<CallTraits, () => void>();
   /** The number of simulation steps during which a random fault was active. */
   #steps = 0;
@@ -66,7 +69,8 @@ export class SeededFaults implements FaultHooks {
     if (previous?.endedAtMs !== undefined)
       previous.traits.gapMs = call.begunAt - previous.endedAtMs;
     else if (previous !== undefined) previous.traits.isOverlapped = true;
-    // The test may share a line with the clients, and must not get the faults that aim at them.
+    // The test and the clients may share a call site. Give the test's calls a separate kind, so
+    // that they do not get faults that target the clients.
     const kind = `${traits.isTest ? 'test ' : ''}${this.#points.kindOf(call)}`;
     thread.lastCall = { kind, traits };
     const point = this.#points.next(thread.id, kind, traits, call);
@@ -132,8 +136,8 @@ export class SeededFaults implements FaultHooks {
     const { time, prng, setup } = this.#bed.world;
     switch (variant.at) {
       case 'before': {
-        // A transaction is vulnerable when its callback has run, and the commit is still to come.
-        // One that only reads has no commit, so it is stopped before its reads.
+        // A transaction is most vulnerable between its callback and its commit, so stop the client
+        // there. A read-only transaction has no commit, so stop it before its reads.
         const stopsClient = ['client-pause', 'client-crash', 'lease-end'].includes(variant.name);
         return call.method === 'transaction' && expectsWrite && stopsClient
           ? { beforeCommit: begin }

@@ -1,14 +1,18 @@
 /**
  * The survey: what `simulate` learns about the application from one run without faults, before the
- * first seed. It lists the kinds of injection point, with a few examples of each, so that its size
- * does not depend on the length of the run. `plan.ts` aims the faults of every seed at them.
+ * first seed. It lists the kinds of injection point (events at which a fault may begin, such as
+ * store calls), with a few examples of each, so that its size does not depend on the length of the
+ * run. `plan.ts` aims the faults of every seed at them.
  */
 import type { CallTraits } from '../calls/call-traits.js';
 import type { InjectionPoint } from './injection-points.js';
 
 /** The injection points of one kind. */
 export interface SurveyedKind {
-  /** The first points, a few in the middle, and the last one. Its `rank` is the number of points. */
+  /**
+   * The first points, a few in the middle, and the last one. The last one's `rank` is the number of
+   * points.
+   */
   readonly examples: InjectionPoint[];
 }
 

@@ -51,7 +51,7 @@ export interface Variant {
   readonly skewMs?: number;
   /** For a connection loss: what happens to the write. */
   readonly fate?: Fate;
-  /** For a compaction: how the client is kept away in the meantime. */
+  /** For a compaction: the fault that stops the client from reading in the meantime. */
   readonly through?: 'cut-off' | 'client-pause';
   readonly weight: (
     subject: Exclude<InjectionPoint['subject'], CallTraits> | SurveyedCall,
@@ -84,8 +84,9 @@ function ofClient(row: Row, weight: Weight): Variant {
 }
 
 /**
- * How much a fault matters, given who made the call. A feature makes many calls and copes with most
- * faults. The application notices those at the start of its own call, and at the writes.
+ * Returns a factor for a fault's weight, based on who made the call. A feature, such as the queue,
+ * makes many calls and tolerates most faults. The application is most likely to notice a fault in
+ * the feature's first request or in its writes.
  */
 function shareOf({ origin, writes, acquiresLease }: CallTraits): number {
   if (origin === 'application') return 1;
@@ -111,7 +112,10 @@ function ofFirstUse(of: string, row: Omit<Row, 'at'>, weight: number): Variant {
   return { ...row, at: 'before', weight: (subject) => (subject === of ? weight : 0) };
 }
 
-/** With `retry`, the application sees a lost message only as a delay. */
+/**
+ * Caps a weight if the store has `retry`, because the application then sees a lost message only as
+ * a delay.
+ */
 function ifVisible({ isRetried }: CallTraits, weight: number): number {
   return isRetried ? Math.min(weight, low) : weight;
 }
@@ -135,7 +139,10 @@ const lateRequest: Weight = (call) => {
   if (!isClaim && previousGroups?.some((group) => groups.includes(group))) weight *= 1.3;
   return owns && !isClaim ? 1.4 * weight : weight;
 };
-/** A very long pause lets everything expire, which hides a plain race as often as it shows one. */
+/**
+ * The weight of a pause that outlasts all TTLs. It is mostly lower than that of a short pause,
+ * because letting everything expire can hide an ordinary race as well as reveal one.
+ */
 const lateBeyondTtls: Weight = (call) => {
   if (call.owns) return lateRequest(call);
   // The handler of a job relies on its worker's lease.
@@ -147,7 +154,7 @@ const compacted: Weight = ({ iterates, needsHistory }) => {
   if (iterates) return 0.8;
   return needsHistory ? low : 0;
 };
-/** A node that is behind shows only to a client that reads stale values. */
+/** Only a client that reads stale values can notice a lagging node. */
 const lag: Weight = ({ writes, hasStaleReads }) => (writes && hasStaleReads ? 0.9 : rare);
 const leaderChange: Weight = ({ writes }) => (writes ? 1.1 * low : low);
 
@@ -164,7 +171,10 @@ const isolatedFollower = {
   ...isolatedLeader,
   shape: { kind: 'isolate', nodes: 'random follower' },
 } as const;
-/** A call that finds no majority fails with other errors than one that finds no node. */
+/**
+ * Crashes a majority of the nodes. Calls then fail with different errors than when the client is
+ * cut off from all nodes.
+ */
 const outage = {
   name: 'crash',
   spec: { kind: 'crash', nodes: 'majority' },

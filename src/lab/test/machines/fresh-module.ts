@@ -5,9 +5,9 @@
  * The first thread shows whether instances share state. In the test's own thread, the nodes have
  * already modified any shared state, and replaying the same commands might not change it again.
  *
- * The second thread has another clock, other random numbers, and another process id, locale and
- * time zone from before it loads the module. Its results and snapshots must equal those of the
- * first. If they don't, a binary search over the uses of these inputs finds the responsible line.
+ * The second thread gets a different clock, random numbers, process id, locale and time zone before
+ * it loads the module. Its results and snapshots must equal those of the first. If they don't, a
+ * binary search over the uses of these inputs finds the responsible line.
  */
 import { randomInt } from 'node:crypto';
 import { Preloads } from '../../../actor/supervisor/preloads.js';
@@ -93,7 +93,10 @@ async function check(plan: ThreadPlan): Promise<Finding | undefined> {
   }
 }
 
-/** Returns evidence of shared state that recurs with other random numbers, so is not due to them. */
+/**
+ * Returns evidence of shared state, but only if the same evidence appears with different random
+ * numbers. Otherwise the instances may differ merely because they drew different numbers.
+ */
 async function confirmedSharing(usual: Seen, plan: ThreadPlan): Promise<string | undefined> {
   const found = sharingIn(usual, plan);
   if (found.length === 0) return undefined;
@@ -101,7 +104,10 @@ async function confirmedSharing(usual: Seen, plan: ThreadPlan): Promise<string |
   return found.find((text) => again.has(text));
 }
 
-/** Finds the first use of an input that makes the threads differ, if all earlier ones vary too. */
+/**
+ * Finds the use of an input that makes the two threads differ. A binary search finds the smallest n
+ * for which varying the first n uses causes a difference, and the nth use is reported.
+ */
 async function explain(usual: Seen, plan: ThreadPlan, difference: string): Promise<Finding> {
   const vary = (usesMax: number): Promise<Seen> => observe(plan, { inputs: allInputs, usesMax });
   let failed = await vary(Number.POSITIVE_INFINITY);

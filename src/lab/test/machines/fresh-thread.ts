@@ -17,8 +17,9 @@ import { inputsProgram, type ThreadInput } from './thread-inputs.js';
 const timeoutMs = 30_000;
 
 /**
- * The runs with moved times. Their steps reach every hour and weekday within a year. They stop early
- * after this many commands, bytes of results and snapshots, or milliseconds, all runs included.
+ * Settings for the runs with a shifted `context.nowMs`. `stepMs` is chosen so that the runs cover
+ * every hour of the day and every weekday within a year. The last three fields limit the total
+ * commands, bytes of results and snapshots, and real time of all runs.
  */
 const moved = {
   runs: 24,
@@ -60,7 +61,9 @@ export interface Run {
   readonly snapshots: readonly (Sent | undefined)[];
   /** The results of the queries after the last command. Only in the first two runs. */
   readonly answers: readonly Sent[];
-  /** The snapshot of another instance that restored the last one. Only in runs with moved times. */
+  /**
+   * The snapshot of another instance that restored the last one. Set only if `movedMs` is not 0.
+   */
   readonly restored?: Sent;
 }
 

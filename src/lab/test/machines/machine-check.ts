@@ -78,8 +78,8 @@ export class MachineCheck {
   #stateBytes = 0;
   #hasFailed = false;
   /**
-   * The advice in the warnings emitted so far. Each kind of finding has its own, so each is
-   * reported once.
+   * The advice in the warnings emitted so far. Each kind of finding has different advice, so this
+   * prevents duplicate warnings.
    */
   readonly #warnedRemedies = new Set<string>();
 

@@ -7,13 +7,13 @@
  * the whole process. The code is a string so that no compiler or bundler transforms it.
  */
 
-/** Something that can differ between two nodes, or between two starts of the same node. */
+/** An input that can differ between two nodes, or between two starts of the same node. */
 export type ThreadInput = 'clock' | 'random' | 'process' | 'locale' | 'zone';
 
 /** Puts the varied clock after every date that has a four-digit year, and at another time of day. */
 const clockOffsetMs = Date.UTC(10_000, 5, 20, 21, 37, 11, 389) - Date.UTC(2027, 0, 15, 8);
 
-/** The clock stands still at `clockMs`. */
+/** The code that replaces the clocks. Time is frozen at `clockMs`. */
 const clock = `
   const offsetMs = () => (isVaried('clock') ? ${clockOffsetMs} : 0);
   const now = () => clockMs + offsetMs();
@@ -34,8 +34,9 @@ const clock = `
   wrap(formats, 'formatToParts', (real, [date = now()]) => real(date));`;
 
 /**
- * A varied random number mirrors the usual one. The first numbers are close to 0 or 1, so that a
- * rare choice such as `Math.random() < 0.05` differs too.
+ * The code that replaces the random number generators. Where the usual number is x, the varied one
+ * is 1 - x. The first numbers are close to 0 or 1, so that a rare choice such as
+ * `Math.random() < 0.05` differs too.
  */
 const random = `
   const { default: crypto } = await import('node:crypto');

@@ -3,9 +3,9 @@
  * balsa nodes, but accepts only what a store on etcd accepts, and rejects the rest with the etcd
  * engine's own code and errors.
  *
- * A write that is far from every limit goes to the nodes as it is. Any other write is planned on the
- * client, as on etcd (`etcd/plans/`), and each commit of that plan is first translated to
- * etcd's request and measured (`etcd-request.ts`).
+ * A small write cannot exceed any limit, so it goes to the nodes unchanged. Any other write is
+ * _planned_ as on etcd: the client breaks it into reads and conditional commits (`etcd/plans/`).
+ * Each commit is checked against etcd's request limits before it is sent (`etcd-request.ts`).
  */
 import { type CheckedLease, type ReadCall, remainderOf } from '../../../api/call-options.js';
 import { isOneKey, keyBytes } from '../../../api/key-range.js';
@@ -39,7 +39,10 @@ export function etcdEngineOptions(etcd: EtcdTarget): ClientSetup['engine'] {
   return { ...storeLimitsOf(etcd), hasEmptyKey: false, hasSessions: false };
 }
 
-/** Removes the methods that a store on etcd lacks, and adds its stubs for those of a cluster. */
+/**
+ * Removes the methods that only an embedded store has, and adds the etcd engine's stubs for the
+ * methods of a `Cluster`.
+ */
 export function removeEmbeddedMethods(store: object): void {
   for (const name of ['machine', 'submit', 'query', 'readIndex'])
     Object.defineProperty(store, name, { value: undefined });
@@ -123,8 +126,9 @@ export class EtcdLikeClient extends EmbeddedClient {
   }
 
   /**
-   * A plan can fail on its read of a key alone, so that read must not overtake a small write that
-   * is still in flight. A commit cannot overtake one, so the read follows a commit of just a check.
+   * Reads on behalf of a planned write. The result of a single-key read can fail the write without
+   * any commit, so the read must not overtake an earlier small write that is still in flight.
+   * Commits stay in order, so an empty commit with only a check is sent first, as a barrier.
    */
   async #readForPlan(query: PageQuery, call: ReadCall): Promise<Page> {
     const left = remainderOf({ ...call, once: undefined }, this.common.clock);
@@ -142,14 +146,20 @@ export class EtcdLikeClient extends EmbeddedClient {
     return await this.#send(operations, call);
   }
 
-  /** Sends exactly these operations, which already include the guards for the call's locks. */
+  /**
+   * Sends exactly these operations, which already include the checks that the call's locks are
+   * held.
+   */
   #send(operations: readonly StoreOperation[], call: PlanCall): Promise<Outcome> {
     const method = call.countsDeleted ? 'deleteMany' : 'atomic';
     const plain = { ...call, once: undefined, lock: undefined };
     return super.write({ method, operations, call: plain, use: undefined });
   }
 
-  /** Reads a guarded range again, as the etcd engine does, because each key needs a comparison. */
+  /**
+   * Lists the keys of a range that a transaction has read. etcd needs one comparison per key to
+   * verify that the range is unchanged, so the keys count towards the request's limits.
+   */
   async #keysIn(guard: OperationOf<'range'>, call: PlanCall): Promise<GuardedRange> {
     const limit = guard.count;
     const query = { ...guard.span, limit, isReverse: false, revision: 0, what: 'keys' } as const;

@@ -1,6 +1,10 @@
 /**
- * Checks a commit in `simulate` against the limits that an etcd server has by default. The etcd
- * engine's own code builds the request, and turns the server's refusal into the error.
+ * Checks a commit in `simulate` against etcd's default limits on request size and operation count,
+ * so that a write which would be too large in production also fails in the simulation.
+ *
+ * No etcd server is involved. This file builds the request with the etcd engine's code and measures
+ * it. If a limit is exceeded, it throws the error that the engine would create from the server's
+ * response.
  */
 import type { StoreOperation } from '../../../api/operation.js';
 import {
@@ -23,7 +27,10 @@ import { withIdempotencyKey } from '../../../etcd/writes/idempotency-keys.js';
 import { checkComparisons } from '../../../etcd/writes/range-guards.js';
 import type { EtcdTarget } from './etcd-target.js';
 
-/** A range that a transaction has read, with the keys in it. */
+/**
+ * A range that a transaction has read, with the keys in it. `guard` is the precondition that the
+ * range is unchanged at commit time.
+ */
 export interface GuardedRange {
   readonly guard: OperationOf<'range'>;
   readonly keys: readonly Uint8Array[];
@@ -32,7 +39,10 @@ export interface GuardedRange {
 export interface RequestContext {
   readonly etcd: EtcdTarget;
   readonly space: KeySpace;
-  /** The store's limit, which leaves room for an idempotency key. */
+  /**
+   * The maximum number of operations per commit. If the store uses idempotency keys, this is lower
+   * than the server's limit, because recording such a key takes operations too.
+   */
   readonly operationsMax: number;
   readonly ranges: readonly GuardedRange[];
 }
@@ -74,14 +84,20 @@ function requestOf(given: readonly StoreOperation[], context: RequestContext): E
   return { compare: conditions.compare, success, failure: conditions.failure };
 }
 
-/** Replaces the lock in a guard with one that has a key in etcd. */
+/**
+ * Converts a precondition that a lock is held. On etcd that compares the lock's key, which a
+ * simulated lock does not have, so this makes up a key of realistic length.
+ */
 function withLockKey({ lock }: OperationOf<'lock'>, space: KeySpace): StoreOperation {
   const key = space.lockStem(Buffer.from(`${lock.name}/${lease}`));
   const held = new HeldLock(lock.name, { key, createRevision: lock.token }, lock as never);
   return { kind: 'lock', lock: held };
 }
 
-/** Counts as etcd does: the longest list of a transaction, plus that of a nested one. */
+/**
+ * Counts operations as etcd does for its limit: the length of the longest of the transaction's
+ * three lists, plus the count of its largest nested transaction.
+ */
 function operationsIn({
   compare = [],
   success = [],

@@ -1,16 +1,22 @@
-/** Describes the etcd that a program in `simulate` targets, whose limits then apply. */
+/**
+ * Describes the etcd deployment that a program in `simulate` is written for. The simulated store
+ * then enforces the same limits as that deployment (`etcd-client.ts`).
+ */
 
 import { type ResolvedEtcdOptions, resolveEtcdOptions } from '../../../etcd/options.js';
 import { etcdFaultNames, faultsNamedBy } from '../faults/names.js';
 import type { SimulateSettings } from '../options.js';
 
-/** The etcd that a simulated store stands for, and the store's options. */
+/** The addresses and options of the etcd store that a simulated store imitates. */
 export interface EtcdTarget
   extends Pick<ResolvedEtcdOptions, 'prefix' | 'separateLocks' | 'exactlyOnce' | 'valueBytesMax'> {
   readonly addresses: readonly string[];
 }
 
-/** Returns an etcd with default options if the test has asked for the group of etcd faults. */
+/**
+ * Returns a target with default options if the test explicitly enabled the etcd faults as a group
+ * (apart from any in `faultsExcept`). Otherwise returns `undefined`.
+ */
 export function requestedEtcd(
   { faults, faultsIfOnEtcd, faultsExcept }: SimulateSettings,
   store: { readonly retry: boolean; readonly exactlyOnce: boolean },

@@ -1,14 +1,15 @@
 /**
  * Decides which simulated cluster the application gets when it opens a store in `simulate`, by the
- * rules of production:
+ * same rules as in production:
  *
  * - A directory, or an etcd cluster with a prefix, keeps its data for the whole run.
- * - A directory is open either once, or any number of times with `shared`.
+ * - A directory can be opened only once at a time, unless everyone opens it with `shared`.
  * - A store in memory is new each time, and ends when it is closed or its process crashes.
  * - `connect` finds a store that is open.
  *
- * The main cluster goes to the first directory or etcd that is opened. It goes to the first store in
- * memory only in a program that has neither, which is not known in advance: see `isMainMisplaced`.
+ * The _main_ cluster, which `sim.cluster` controls, is assigned to the first directory or etcd that
+ * is opened. If the program opens neither, it is assigned to the first in-memory store. That is not
+ * known in advance, so a run may have to be repeated (see `isMainMisplaced`).
  */
 import { RaftError } from '../../../base/errors.js';
 import { describe, optionError } from '../../../base/options/options.js';
@@ -85,9 +86,9 @@ export class Locations {
   }
 
   /**
-   * Finds the store for `connect`. A simulated client can also stand for a worker thread, so if it
-   * has opened no store itself, it gets that of another client. If there is none, the test has left
-   * out the code that creates the cluster.
+   * Finds the store for `connect`. A simulated client can also represent a worker thread, so if it
+   * has not opened a matching store itself, it gets another client's. If nobody has opened one, the
+   * test presumably omits the code that creates the cluster, and a cluster is provided anyway.
    */
   find(thread: SimThread, name: string | undefined): Opening | Pick<Opening, 'cluster'> {
     const all = [...this.#open].filter((one) => name === undefined || one.name === name);

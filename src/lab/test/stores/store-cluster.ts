@@ -28,7 +28,10 @@ export interface ClusterSetup {
   readonly machineChecks: ReadonlyMap<string, MachineCheck>;
 }
 
-/** A cluster with the same options as the main one. The replay page does not show its nodes. */
+/**
+ * A cluster for a store other than the main one. It has the same options as the main cluster, but
+ * the replay page does not show its nodes.
+ */
 export class FurtherCluster implements StoreCluster {
   readonly position: number;
   readonly world: SimulatedCluster;

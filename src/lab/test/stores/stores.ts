@@ -1,6 +1,6 @@
 /**
- * The stores of one run of `simulate`. Each store that would be separate in production has a
- * simulated cluster of its own, so it shares no keys, revisions, locks or state machines.
+ * The stores of one run of `simulate`. Each store that would be separate in production has its own
+ * simulated cluster, so it shares no keys, revisions, locks or state machines.
  *
  * The _main_ cluster exists from the start. `sim.cluster` and the store that `sim.run` passes use
  * it, and random node faults affect only it. Further clusters are created when the application opens
@@ -40,7 +40,9 @@ const storesMax = 100;
 export class Stores {
   readonly clusters: StoreCluster[];
   readonly locations: Locations;
-  /** The etcd that the main store stands for, if the application has opened it by such an address. */
+  /**
+   * The etcd that the main store imitates, if the application has opened it by such an address.
+   */
   mainEtcd: EtcdTarget | undefined;
   /** The shared state of the current run. */
   readonly #bed: StoresHost;
