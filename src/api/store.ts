@@ -231,8 +231,7 @@ export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
  *
  * Keys can be up to 1,024 bytes long. docs/guide/keys.md lists the supported values. A value can
  * have at most 1,000 levels of nesting and `valueBytesMax` encoded bytes. Values are encoded before
- * the call returns, so modifying them afterwards has no effect on the store. A `Buffer` is read
- * back as a `Uint8Array`.
+ * the call returns, so modifying them afterwards has no effect on the store.
  *
  * The store has a revision number: a single counter for all keys, as in etcd. Each write increments
  * it once, however many keys it changes. Setting a key to its current value counts as a change.

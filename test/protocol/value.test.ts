@@ -122,12 +122,14 @@ test('Buffers and Uint8Arrays each keep their class, even when they are mixed in
 });
 
 test('a decoded byte array has its own ArrayBuffer, except that a small Buffer uses the Buffer pool', (t) => {
+  // Newer versions of Node.js allocate a little more than `Buffer.poolSize` for the pool.
+  const poolBytes = Buffer.allocUnsafe(100).buffer.byteLength;
   for (const length of [0, 1, 100, 5_000]) {
     for (const bytes of [Buffer.alloc(length), new Uint8Array(length)]) {
       const isPooled = Buffer.isBuffer(bytes) && length === 100;
       const copies = [...roundTrip([bytes]), ...roundTrip(new Set([bytes]))];
 
-      t.is(roundTrip(bytes).buffer.byteLength, isPooled ? Buffer.poolSize : length);
+      t.is(roundTrip(bytes).buffer.byteLength, isPooled ? poolBytes : length);
       for (const { buffer } of copies) t.is(buffer.byteLength, length);
     }
   }

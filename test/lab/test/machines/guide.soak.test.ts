@@ -67,6 +67,9 @@ test.serial('the test in the README passes, and needs both `retry` and `once`', 
   );
 
   t.is(passed.status, 0, passed.stdout + passed.stderr);
-  t.regex(withoutRetry.stdout, /client 'east' is cut off from the nodes/);
+  t.regex(
+    withoutRetry.stdout,
+    /! at \d+ ms: .*client 'east'.*increment\(.*: RAFT_TIMEOUT {2}\(pay\.test\.mjs:6\)/s,
+  );
   t.regex(withoutOnce.stdout, /20 !== 10/);
 });
