@@ -1,9 +1,12 @@
-/** Adds the CPU time of each test file of a process to the file that `BALSA_COSTS` names. */
+/**
+ * Measures the CPU time of each test file in a process, and appends it to the file that
+ * `BALSA_COSTS` names.
+ */
 import { appendFileSync, readFileSync } from 'node:fs';
 
 const tests = new URL('../../../test/', import.meta.url);
 
-/** That of this process, and on Linux also that of its children which have ended. */
+/** Returns this process's CPU time, which on Linux includes children that have exited. */
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   if (process.platform !== 'linux') return (user + system) / 1e6;
@@ -13,8 +16,8 @@ function cpuSeconds(): number {
 }
 
 /**
- * ava does not tell which file has declared a test. It is taken to be the one whose text has most
- * of the title, in runs of three words. `undefined` if none has any, as for a shared suite.
+ * Guesses which file declared a test, because AVA does not report it. The guess is the file that
+ * contains the most three-word sequences of the title, or `undefined` if no file contains any.
  */
 export function fileOf(title: string, texts: ReadonlyMap<string, string>): string | undefined {
   const words = title.split(' ');
@@ -48,7 +51,7 @@ export class CostMeter {
     this.#secondsByTitle.set(hookTitle.replace(/^.*? for /, ''), cpuSeconds() - this.#beganAt);
   }
 
-  /** What belongs to no file is that of the group: its start, its hooks and its shared suites. */
+  /** Formats the costs. Startup, hooks and shared suites are attributed to the whole group. */
   #lines(files: readonly string[]): string {
     let rest = cpuSeconds();
     const texts = new Map(files.map((file) => [file, readFileSync(new URL(file, tests), 'utf8')]));

@@ -1,8 +1,8 @@
 /**
- * Which test files share a process.
+ * Divides the test files into groups that each share a process.
  *
- * A process needs a second to load and compile balsa, which is more than most files need for their
- * tests. So ava gets one generated file for each folder, and that file loads the others.
+ * A process needs a second to load and compile balsa, which is longer than most files need for
+ * their tests. AVA therefore runs one generated file per folder, which loads the others.
  */
 import { hash } from 'node:crypto';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -17,12 +17,12 @@ const kinds = {
   all: /\.test\.ts$/,
 };
 
-/** In the soak, these take so long that each of their sub-folders is a group. */
+/** In soak runs, these folders take so long that each of their subfolders is a group. */
 const largeFolders = ['cli', 'cluster', 'lab'];
 
 /**
- * Outside the soak, these folders share a process. They run the same code, or their tests take less
- * time than a start.
+ * Outside soak runs, these folders share a process, because they run the same code or their tests
+ * take less time than starting a process.
  */
 const joinedFolders = {
   core: ['network', 'protocol', 'raft', 'replica'],
@@ -43,35 +43,35 @@ const joinedFolders = {
   ],
 };
 
-/** Files that have a process of their own. */
+/** Files that get a separate process. */
 const alone = [
-  // They change their process for good.
+  // These change the state of their process permanently.
   /^docs\/reference\./,
   /^cli\/directories\/node-directory\./,
-  // They measure the memory of their process, which the rests of other tests would move.
+  // These measure their process's memory, which leftovers from other tests would distort.
   /^client\/removed-nodes\./,
   /^cluster\/limits\/(?:resident|writable-memory)\./,
-  // They work, or keep an etcd, until their process ends.
+  // These keep working, or keep an etcd running, until their process exits.
   /^api\/virtual-store\./,
   /^(?:etcd\/.*|generated\/etcd)\.soak\./,
-  // It keeps a core busy for long, in other processes.
+  // This keeps a core busy for a long time, in other processes.
   /^state-machine\/get-model\//,
-  // It runs the store's suite four times, and keeps an etcd.
+  // This runs the store's suite four times, and keeps an etcd running.
   /^host\/runtimes\//,
   // Each builds whole applications, so CI can give it to another part.
   /^package\/(?:next|next-example|nitro)\./,
 ];
 
-/** These have one only in the soak. */
+/** Files that get a separate process only in soak runs. */
 const aloneInSoak = [
   // They would share the stores of features/adapters/stores.ts.
   /^features\/adapters\/.*\.both\./,
-  // It would make its group the last one to end.
+  // This would make its group the last one to finish.
   /^package\/package\./,
 ];
 
 /**
- * Throws unless this is a mode of the soak, or none. A typing error must not choose other tests.
+ * Throws unless `mode` is a soak mode or `undefined`, so that a typo cannot select other tests.
  * @param {string | undefined} mode
  * @returns {string | undefined}
  */
@@ -83,9 +83,9 @@ export function checkMode(mode) {
 }
 
 /**
- * The name of the group of a file.
+ * Returns the name of a file's group.
  * @param {string} path Below test/.
- * @param {string} [mode] That of the soak.
+ * @param {string} [mode] The soak mode.
  * @returns {string}
  */
 export function groupOf(path, mode) {
@@ -99,7 +99,7 @@ export function groupOf(path, mode) {
 }
 
 /**
- * The files of a command. Throws if a part of `only` fits none, which would pass without a test.
+ * Returns the files to run. Throws if a name in `only` matches none, which would pass silently.
  * @param {readonly string[]} paths Below test/.
  * @param {{ mode?: string, only?: string }} command
  * @returns {string[]}
@@ -125,7 +125,7 @@ export function testPaths() {
 }
 
 /**
- * The files of a command, by their groups.
+ * Returns the files to run, by group.
  * @param {readonly string[]} paths Below test/.
  * @param {{ mode?: string, only?: string }} command
  * @returns {Map<string, string[]>}

@@ -1,5 +1,5 @@
 /**
- * The jobs of CI. .ci/run has the command of each.
+ * Defines the CI jobs. Their commands are in .ci/run.
  *
  * The scripts that plan a run are JavaScript, because they run before anything is installed.
  */
@@ -7,7 +7,7 @@ import { groupsOf } from './groups.js';
 
 export const everyRun = ['quick', 'slow', 'checks', 'programs', 'seeds', 'mutants'];
 
-/** These jobs of every run are samples of the long jobs, so the release check leaves them out. */
+/** These jobs are only samples of the long jobs, so the release check omits them. */
 export const samples = ['seeds', 'mutants'];
 
 /** The commit of 0.7.0. Its tests must still pass, and its processes can share a store with ours. */
@@ -21,7 +21,10 @@ export const releaseOnly = [
   `mixed:${previousRelease}`,
 ];
 
-/** Stored bytes must not depend on the version of V8, and virtual time uses private fields of timers. */
+/**
+ * The tests that also run on the newest Node.js, because stored bytes must not depend on the V8
+ * version, and virtual time uses private fields of timers.
+ */
 export const newestFolders = [
   ...[
     'protocol',
@@ -40,11 +43,14 @@ const publicFolders = [
   ...['releases/', 'sharing/', 'state-machine/'],
 ];
 
-/** A search for moved seeds takes time, and each shard has a time limit of its own. */
+/**
+ * The number of mutation test jobs. Searching for new seeds is slow, and each job has its own time
+ * limit.
+ */
 const mutationShards = 4;
 
 /**
- * The jobs that rotate. Each has its files, or the beginnings of their paths.
+ * Returns the jobs that CI runs in rotation, each with its files or their path prefixes.
  * @param {readonly string[]} paths Below test/.
  * @returns {Map<string, readonly string[]>}
  */
@@ -62,7 +68,7 @@ export function rotatingJobs(paths) {
 /**
  * The files of the job `seeds`: those that run a program with a seed that has failed, those that
  * ask for `fresh` seeds, and those named `failed-seeds`.
- * @param {ReadonlyMap<string, string>} texts Of the files of the soak.
+ * @param {ReadonlyMap<string, string>} texts The contents of the soak test files.
  * @param {Readonly<Record<string, readonly number[]>>} failedSeeds
  * @returns {string[]}
  */

@@ -1,8 +1,11 @@
-/** The parts of CI, as .ci/parts.json has them, and whose turn it is. */
+/**
+ * Reads .ci/parts.json, which divides the long CI jobs into parts, and .ci/turn, a counter that
+ * selects the part for the current run.
+ */
 import { readFileSync } from 'node:fs';
 
 /**
- * PowerShell 5 saves UTF-16.
+ * Reads a text file, which may be in UTF-16 if PowerShell 5 saved it.
  * @param {URL} file
  */
 function textOf(file) {
@@ -11,7 +14,7 @@ function textOf(file) {
 }
 
 /**
- * The jobs of each part. Its groups of the soak start in their order, so the longest come first.
+ * Returns the jobs of each part. Soak groups start in this order, so the longest come first.
  * @returns {string[][]}
  */
 export function readParts() {
@@ -26,9 +29,9 @@ export function readParts() {
 }
 
 /**
- * The part of a turn, from 1, and how often all parts have run before it.
- * @param {string} text That of .ci/turn.
- * @param {number} count Of the parts.
+ * Returns the selected part, counting from 1, and the number of complete rotations before it.
+ * @param {string} text The content of .ci/turn.
+ * @param {number} count The number of parts.
  * @returns {{ part: number, round: number }}
  */
 export function turnOf(text, count) {
@@ -46,9 +49,9 @@ export function readTurn() {
 }
 
 /**
- * What is wrong with the parts, as sentences.
+ * Returns a description of each problem with the parts.
  * @param {readonly (readonly string[])[]} parts
- * @param {readonly string[]} jobs All that rotate.
+ * @param {readonly string[]} jobs All rotating jobs.
  * @returns {string[]}
  */
 export function faultsOf(parts, jobs) {

@@ -1,5 +1,5 @@
 /**
- * What .ci/run asks for:
+ * A script that tells .ci/run which jobs and files to run. Its commands are:
  *
  *     steps [--full] [--resume STAMP] [--since COMMIT] [NAME...]   the jobs of each step, on a line
  *     steps --release                                              those of the release check

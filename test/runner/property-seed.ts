@@ -1,4 +1,6 @@
-/** The runner loads this before any test, so no property runs without a seed. */
+/**
+ * Sets the global fast-check seed. The runner loads this first, so that no property runs unseeded.
+ */
 import fc from 'fast-check';
 import { propertySeed } from '../support/seeds.js';
 

@@ -1,4 +1,4 @@
-/** Sees to it that a test runs today's source. */
+/** Rebuilds the project before tests run, so that they always use the current source. */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -7,8 +7,8 @@ import { inProject, readSources } from '../../build/sources.js';
 const pollMs = 500;
 
 /**
- * Returns false after the build has printed its errors.
- * @param {string[]} flags Of build.js.
+ * Runs the build. If it fails, prints its errors and returns false.
+ * @param {string[]} flags The flags for build.js.
  * @returns {boolean}
  */
 export function rebuild(...flags) {
@@ -40,8 +40,8 @@ export function watchSources(onChange) {
     if (listener === undefined) return;
     setInterval(() => {
       if (!hasChanged()) return;
-      // For a name that it does not know, ava repeats all chosen tests. For a known one it would
-      // follow the imports, but it sees none of a thread, and few of TypeScript.
+      // For an unknown file name, AVA reruns all selected tests. For a known one it would follow
+      // the imports, but it misses those of worker threads and most of those in TypeScript.
       listener('change', 'a source');
     }, pollMs);
   };

@@ -12,15 +12,16 @@ export function load(files: readonly string[]): unknown {
   const meter = new CostMeter(files);
   const compiled = files.map((file) => `../${file.replace(/ts$/, 'js')}`);
   if (compiled.length === 1) return import(compiled[0] ?? '');
-  // ava accepts tests only in the tick of the first one. `require` throws if a file would await.
+  // AVA accepts tests only in the same tick as the first one. `require` throws if a file uses
+  // top-level await.
   for (const file of compiled) require(file);
   takeTurns(meter);
   return undefined;
 }
 
 /**
- * ava starts all tests that are not `serial` at once. Here they wait for each other, so that a busy
- * test of one file cannot use up the timeout of a test in another.
+ * Runs tests one at a time. AVA would start all non-serial tests concurrently, so that a busy test
+ * in one file could use up the timeout of a test in another.
  */
 function takeTurns(meter: CostMeter): void {
   let last: Promise<void> = Promise.resolve();
@@ -37,7 +38,7 @@ function takeTurns(meter: CostMeter): void {
   });
   test.afterEach.always((t) => {
     meter.end(t.title);
-    // The event loop runs between two tests, so that ava hears of each result at once.
+    // Yield to the event loop between tests, so that AVA receives each result immediately.
     setImmediate(endTurn);
   });
 }

@@ -1,8 +1,11 @@
-/** What one run of .ci/run does. A step is one command: a job, or all groups of the soak in a part. */
+/**
+ * Plans the steps of one run of .ci/run. A step is one command: either a job, or all soak groups of
+ * a part.
+ */
 import { everyRun, releaseOnly, samples } from './jobs.js';
 
 /**
- * The jobs that names stand for. A name is a job, the number of a part, or a kind such as `soak`.
+ * Expands names into jobs. A name is a job, the number of a part, or a kind such as `soak`.
  * Without a name, these are all jobs in the deep run, and otherwise the jobs of every run and the
  * current part.
  * @param {readonly string[]} names
@@ -56,12 +59,12 @@ export function stepsOf(jobs, batches) {
 /**
  * The jobs whose last run on these files has passed.
  * @param {string} log Lines of `STAMP begun|passed JOB...`.
- * @param {string} stamp Of the files.
+ * @param {string} stamp Identifies the current content of the files.
  * @returns {Set<string>}
  */
 export function passedJobs(log, stamp) {
   const passed = new Set();
-  // A line that a kill has cut off has no end.
+  // Skip an unterminated last line, which a killed run may have left.
   for (const line of log.split('\n').slice(0, -1)) {
     const [of, state, ...jobs] = line.split(' ');
     for (const job of of === stamp ? jobs : []) passed[state === 'passed' ? 'add' : 'delete'](job);

@@ -1,4 +1,4 @@
-/** Which tests a change has touched. */
+/** Determines which tests a change can affect ("touches"), for `.ci/run --since`. */
 import { execFileSync } from 'node:child_process';
 import { posix } from 'node:path';
 
@@ -118,7 +118,7 @@ function foldersOf(path, entries) {
   const rows = testedBy.filter(([start]) => path.startsWith(start)).map(([, folders]) => folders);
   const own = placesOf(path).find((folder) => entries.some((test) => test.startsWith(folder)));
   if (own !== undefined) rows.push([own]);
-  // Other code of the tests touches only the files that use it.
+  // Any other test code affects only the files that use it.
   if (rows.length === 0) return /^test\/.*\.ts$/.test(path) ? [] : [''];
   if (path.startsWith('src/') && !unmodelled.test(path)) rows.push(modelTests);
   return rows.flat();

@@ -1,3 +1,4 @@
+/** Provides temporary directories for tests, and a way to corrupt a node's log in one. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,14 +8,14 @@ export interface Lifetime {
   teardown(run: () => void): void;
 }
 
-/** An empty directory that goes with its test. */
+/** Creates an empty temporary directory that is deleted when the test ends. */
 export function directoryOf(t: Lifetime): string {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-test-'));
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }
 
-/** Removes a directory in which a running cluster may make a file at any moment. */
+/** Removes a directory even if a running cluster is still creating files in it. */
 export function removeInUse(directory: string): void {
   for (;;) {
     try {

@@ -1,9 +1,9 @@
 /**
- * Every seed that has ever failed, by its program. Every run of CI runs them all.
- * When a seed fails, add it here in the commit that fixes the bug.
+ * Lists every seed that has ever failed, by the randomized test that it failed in. Every CI run
+ * repeats them all. When a seed fails, add it here in the commit that fixes the bug.
  *
- * Seeds of the swarm that stand for one known bug have a test of their own, too
- * (lab/sim/failed-seeds.soak.test.ts).
+ * Simulator seeds that cover one known bug also have a dedicated test in
+ * lab/sim/failed-seeds.soak.test.ts.
  */
 export const failedSeeds = {
   'generated actors': [],
@@ -53,7 +53,7 @@ export const failedSeeds = {
   'harmed disks': [3_737_500_234],
   'torn tails': [],
   ownership: [885, 1_343, 3_877],
-  /** Of fast-check, for the properties of storage/power.both.test.ts. */
+  /** fast-check seeds for the properties in storage/power.both.test.ts. */
   'power cuts': [532_465_235],
 } satisfies Record<string, readonly number[]>;
 

@@ -1,6 +1,6 @@
 /**
- * After this time a process, or a step of a test, counts as hung. It is no speed limit: beside
- * other tests on a slow machine, work takes five times as long as alone. It is a little less than
- * the time limit of ava, which would end all tests at once.
+ * The time after which a process or a test step is considered hung. It is generous, because on a
+ * slow, busy machine, work can take five times as long. It is slightly less than AVA's own timeout,
+ * which would abort all tests together.
  */
 export const hangMs = 280_000;

@@ -1,4 +1,4 @@
-/** Makes a value that several tests share, and only if one of them runs. */
+/** Returns a getter that creates a value on first use, so that tests can share costly setup. */
 export function lazy<T>(make: () => T): () => T {
   let made: { value: T } | undefined;
   return () => {

@@ -1,4 +1,6 @@
-/** Objects whose content `Object.keys` does not show. */
+/**
+ * Provides objects whose content `Object.keys` does not reveal, for testing argument validation.
+ */
 import { runInNewContext } from 'node:vm';
 
 class OrderId {
@@ -11,7 +13,7 @@ class OrderId {
   }
 }
 
-/** None of them is a range, or an object with options. */
+/** Objects that must not be accepted as a key range or as options. */
 export const impostors: readonly object[] = [
   new OrderId(),
   new Date(0),

@@ -1,4 +1,7 @@
-/** Lets this thread seem to run on another system, until the test ends. Use it in serial tests. */
+/**
+ * Provides ways to fake the platform or a function of node:fs until a test ends. They change global
+ * state, so use them only in serial tests.
+ */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { type Platform, platform } from '../../src/base/runtime/platform.js';
@@ -10,7 +13,7 @@ export function pretend(t: Lifetime, facts: Partial<Platform>): void {
   t.teardown(() => Object.assign(platform, real));
 }
 
-/** Puts `call` in the place of a function of node:fs. It gets the real one first. */
+/** Replaces a function of node:fs with `call`, which gets the real one as its first argument. */
 export function replaceInFs(
   t: Lifetime,
   name: keyof typeof fs,

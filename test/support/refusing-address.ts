@@ -1,4 +1,4 @@
-/** An address for tests of a server that cannot be reached. */
+/** Provides an address that refuses connections, for tests of an unreachable server. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import type { ExecutionContext } from 'ava';

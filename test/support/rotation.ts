@@ -1,8 +1,8 @@
-/** A number that follows from the source. It chooses the fresh seeds, and nothing else. */
+/** Provides a checksum of the source code. It is used only to choose new seeds for each commit. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 
-/** The checksum of the TypeScript files in a folder. Line ends do not count. */
+/** Returns the checksum of the TypeScript files in a folder, ignoring line endings. */
 export function checksumOf(folder: URL): number {
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   return names

@@ -1,10 +1,13 @@
-/** Says something before it goes on, whatever becomes of the process then. */
+/**
+ * Provides a synchronous write to standard output, so that the text survives if the process is
+ * killed immediately afterwards.
+ */
 import { writeSync } from 'node:fs';
 
 const pauseMs = 1;
 const never = new Int32Array(new SharedArrayBuffer(4));
 
-/** Returns when the pipe has all of it: one whose reader is behind takes a part, or nothing yet. */
+/** Blocks until all of `text` is written, even if the pipe is full and accepts only part of it. */
 export function say(text: string): void {
   let rest = Buffer.from(text);
   while (rest.length > 0) {

@@ -1,5 +1,5 @@
 /**
- * The seeds of the tests. One commit always gets the same ones.
+ * Chooses the seeds for randomized tests. A given commit always gets the same ones.
  *
  *     npm test          a few fixed seeds
  *     npm run soak      a twentieth of the full count, chosen by the checksum of the source
@@ -18,9 +18,9 @@ export type Depth = 'quick' | 'failed' | 'rotating' | 'full';
 export interface SeedCounts {
   readonly quick: number;
   readonly full: number;
-  /** So many seeds, chosen by the checksum, are in every run of CI. Default 0. */
+  /** The number of seeds, chosen by the source checksum, in every CI run. Default 0. */
   readonly fresh?: number;
-  /** So many seeds are in the soak. At most the default, which is a twentieth of `full`. */
+  /** The number of seeds in a soak run. The default and maximum is a twentieth of `full`. */
   readonly rotating?: number;
   /** The first of the fixed seeds. Default 1. */
   readonly first?: number;
@@ -29,7 +29,7 @@ export interface SeedCounts {
 const depths: Record<string, Depth> = { short: 'quick', failed: 'failed', full: 'full' };
 const depth: Depth = depths[process.env['BALSA_SOAK'] ?? 'short'] ?? 'rotating';
 
-/** So many rotations together run a full count. */
+/** The number of soak runs that together use as many seeds as a full run. */
 const rotations = 20;
 
 function shareOf(full: number): number {
@@ -40,38 +40,38 @@ function seedsFrom(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, at) => first + at);
 }
 
-/** `turn` is the rotation. Each has seeds of its own, which are above the fixed ones. */
+/** Chooses seeds for the rotation `turn`. Each rotation has its own, above the fixed ones. */
 export function chooseSeeds(
   { quick, full, fresh = 0, rotating = shareOf(full), first = 1 }: SeedCounts,
   run: { readonly depth: Depth; readonly turn: () => number; readonly failed: readonly number[] },
 ): number[] {
   if (run.depth === 'quick') return seedsFrom(first, quick);
-  // The quick seeds reach what a test wants to have seen.
+  // Always include the quick seeds, which reach the cases whose coverage tests assert.
   const seeds = [...run.failed, ...seedsFrom(first, quick)];
   if (run.depth === 'full') seeds.push(...seedsFrom(first, full));
   const firstOfTurn = (): number => 100_000 * (1 + (run.turn() % 40_000));
   if (run.depth === 'rotating') seeds.push(...seedsFrom(firstOfTurn(), rotating));
-  // These follow the seeds of the soak, which the same run of CI may have too.
+  // Fresh seeds come after those of the soak run, which the same CI run may also include.
   if (run.depth === 'failed') seeds.push(...seedsFrom(firstOfTurn() + shareOf(full), fresh));
   return [...new Set(seeds)];
 }
 
-/** The seeds that a program runs with. */
+/** Returns the seeds that a randomized test should use in this run. */
 export function seedsOf(program: Program, counts: SeedCounts): number[] {
   if (!(program in failedSeeds))
     throw new Error(`add '${program}' to test/support/failed-seeds.ts`);
   return chooseSeeds(counts, { depth, turn: rotation, failed: failedSeeds[program] });
 }
 
-/** How many random trials to make, such as runs of a property or kills. Each commit has others. */
+/** Returns how many random trials to make, such as runs of a property or process kills. */
 export function trials(quick: number, full: number): number {
   if (depth === 'rotating') return Math.max(quick, shareOf(full));
   return depth === 'full' ? full : quick;
 }
 
 /**
- * The steps at which to make a fault, from 1 on. The soak takes the first, and then every fifth.
- * Five rounds of the parts of CI take them all.
+ * Yields the steps at which to inject a fault, starting at 1. A soak run takes the first and then
+ * every fifth, so five full CI rotations cover them all.
  */
 export function* faultSteps(): Generator<number, never> {
   yield 1;
@@ -80,7 +80,7 @@ export function* faultSteps(): Generator<number, never> {
   for (let step = 2 + (round % stride); ; step += stride) yield step;
 }
 
-/** The seed of fast-check. A property that fails prints it. */
+/** Returns the seed for fast-check, which a failing property prints. */
 export function propertySeed(): number {
   return depth === 'rotating' ? rotation() | 0 : 1;
 }

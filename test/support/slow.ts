@@ -1,6 +1,6 @@
 /**
- * `npm test` leaves a test with `@slow` in its title to `npm run test:slow`, which every run of CI
- * has. These functions add that tag for a whole kind of tests.
+ * Provides wrappers that add `@slow` to test titles. `npm test` skips such tests, and `npm run
+ * test:slow`, which is part of every CI run, runs them.
  */
 import test from 'ava';
 
@@ -10,7 +10,7 @@ export function slow(register: Register = test.serial): Register {
   return (title, ...rest) => register(`${title} @slow`, ...rest);
 }
 
-/** For tests that need more than Node.js. They are skipped if that is not there. */
+/** Declares slow tests that need an external tool, and skips them if it is not available. */
 export function needing(isThere: boolean, register: Register = test.serial): Register {
   return slow(isThere ? register : test.serial.skip);
 }

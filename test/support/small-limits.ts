@@ -1,4 +1,7 @@
-/** Tiny internal bounds, drawn from a seed. */
+/**
+ * Provides tiny values for internal limits, chosen by a seed, so that small tests reach those
+ * limits.
+ */
 import type { Store } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
 import type { CacheLimits } from '../../src/features/cache/limits.js';
@@ -11,19 +14,20 @@ import { drawLimits, type SmallValues } from '../../src/lab/sim/swarm/draw-limit
 
 export { drawLimits, type SmallValues };
 
-/** The bounds of nodes and clients that `simulateEach` changes for a seed, with `hasSmallLimits`. */
+/** Returns the node and client limits that `simulateEach` uses for a seed with `hasSmallLimits`. */
 export function smallBoundsOf(seed: number): Partial<SimBounds> {
-  // Sessions with a name would lose answers even without a fault, as the limits allow.
+  // A tiny `namedBytes` would make named sessions drop responses even without a fault.
   let bounds = withoutBound(drawBounds(new Prng(seed).fork('bounds')), 'namedBytes');
-  // Among crowded sessions, a failed write that does not fit would wait until others count as silent.
+  // With little total session space, a failed write whose response does not fit would wait until
+  // other clients count as inactive.
   if (bounds.allBytes) bounds = withoutBound(withoutBound(bounds, 'sessionBytes'), 'leastBytes');
-  // With a request for each deleted key, the scans of a queue would outlast the limits of its tests.
+  // With one request per deleted key, a queue's scans would exceed its tests' time limits.
   return bounds.pageLooksMax ? { ...bounds, pageLooksMax: 10 * bounds.pageLooksMax + 20 } : bounds;
 }
 
 export const smallQueueLimits: SmallValues<QueueLimits> = {
   commitBytesMax: [1, 1_000, 4_000],
-  // A commit keeps 8 for the counters, and a change of a job takes 3.
+  // A commit reserves 8 operations for the counters, and changing a job takes 3.
   commitOperationsMax: [11, 14, 20],
   waitingBytesMax: [10_000, 50_000],
   pageJobs: [1, 2, 5],
@@ -45,7 +49,7 @@ export const smallCacheLimits: SmallValues<CacheLimits> = {
   headerBytesMax: [0, 1_000],
 };
 
-/** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */
+/** Calls `openQueue` with randomly chosen small limits. It forks `prng` without advancing it. */
 export function openSmallQueue<T>(
   prng: Prng,
   store: Store,

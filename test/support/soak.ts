@@ -1,25 +1,33 @@
 /**
- * For files named `*.both.test.ts`, which `npm test` and `npm run soak` both run.
+ * Provides the test functions for `*.both.test.ts` files, which are loaded by both `npm test` and
+ * the longer `npm run soak`.
  *
- * Each test says itself which of them runs it, so none is dropped by what another file does.
+ * Each test declares which command runs it: `test` for `npm test`, `soak` for `npm run soak`, and
+ * `sized` for both.
  */
 import ava from 'ava';
 
 type Register = typeof ava.serial.skip;
 
 const isSoak = (process.env['BALSA_SOAK'] ?? 'short') !== 'short';
-/** ava.config.js sets it, unless the command names files: then all of their tests run. */
+/** Set by ava.config.js, unless the command names files, in which case all their tests run. */
 const isQuick = process.env['BALSA_QUICK'] !== undefined;
 
-/** How often a test does something: `long` times in the soak, else `quick` times. */
+/** Returns a repeat count: `long` in a soak run, and `quick` otherwise. */
 export function times(quick: number, long: number): number {
   return isSoak ? long : quick;
 }
 
-/** A test that depends on `times` or on seeds, and so is another one in the soak. */
+/**
+ * Declares a test that both commands run, because `times` or its seeds make it larger in a soak
+ * run.
+ */
 export const sized: Register = ava.serial;
 
-/** A test that `npm test` leaves to the soak. It is not listed as skipped, which means a lack. */
+/**
+ * Declares a test that `npm test` omits. It is not listed as skipped, because that indicates a
+ * missing tool.
+ */
 export const soak: Register = isQuick ? () => {} : ava.serial;
 
 /** Declares hooks, but no tests. */
@@ -30,5 +38,5 @@ function withoutTests<T extends object>(register: T): T {
   });
 }
 
-/** ava's `test` for tests that would be the same in the soak, which leaves them to `npm test`. */
+/** AVA's `test`, except that soak runs omit it because it would be no different there. */
 export const test: typeof ava = isSoak ? withoutTests(ava) : ava;

@@ -1,13 +1,16 @@
-/** A wait for something that sends no event. */
+/** Provides polling for a condition that has no event to wait for. */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 
-/** Far more than any wait needs on a busy machine, and less than the time limit of ava. */
+/** Far longer than any wait takes on a busy machine, but shorter than AVA's timeout. */
 const waitMsMax = 90_000;
 
-/** Most conditions need only a few rounds of the event loop. The others must not keep a core. */
+/**
+ * Most conditions hold within a few event-loop iterations. After that, polling slows down to save
+ * CPU.
+ */
 const roundsMax = 20;
 
-/** Asks again and again, and resolves to the first truthy answer. Rejects if there is none. */
+/** Polls `condition`, and resolves to its first truthy result. Rejects after `waitMsMax`. */
 export async function until<T>(condition: () => T | Promise<T>): Promise<T> {
   const endMs = performance.now() + waitMsMax;
   for (let round = 0; ; round += 1) {

@@ -1,7 +1,9 @@
 /**
- * The constants named `…Max` that no seed makes tiny, and why. Any other belongs into the object of
- * its module (`bounds.ts` or `limits.ts`), and gets tiny values in `lab/sim/swarm/bound-swarm.ts` or
- * `test/support/small-limits.ts`. A name that ends in `MsMax` is a time, and virtual time reaches it as it is.
+ * Lists the constants named `…Max` that randomized tests never make tiny, with the reasons.
+ *
+ * Any other limit belongs in its module's limits object (`bounds.ts` or `limits.ts`), and needs
+ * tiny values in `lab/sim/swarm/bound-swarm.ts` or `test/support/small-limits.ts`. Names that end
+ * in `MsMax` are exempt, because virtual time can reach any duration.
  */
 
 /** The modules of the database. A path is one below `src/`, without `.ts`. */
@@ -42,7 +44,7 @@ export const promised = {
   'state-machine/queries/query readBytesMax': 'read in a single response',
 };
 
-/** By reason: a folder, a file, or a file and some of its constants. */
+/** The fixed limits, grouped by reason. An entry is a folder, a file, or a file and constants. */
 export const fixed = {
   'No seed runs this code, which needs threads or real files.': [
     'actor/',

@@ -1,6 +1,6 @@
 /**
- * The rules of the project, each a function from a file to what is wrong with it. A finding says
- * where, what, and what to do. Which rule holds where is data in `test/tidy/tidy.test.ts`.
+ * Provides the source code rules that `tidy.test.ts` applies. Each rule takes a file and returns
+ * its violations, with their location and a remedy.
  */
 
 import { importsOf, lineAt, resolveImport, type SourceFile } from './source.js';
@@ -47,7 +47,7 @@ export function importsFollow(table: ImportTable): Rule {
   };
 }
 
-/** A rule that a pattern is nowhere in the code. Comments and strings may have it. */
+/** Returns a rule that forbids a pattern in code, but not in comments or strings. */
 function forbids(pattern: RegExp, advice: string): Rule {
   const global = new RegExp(pattern, 'g');
   return ({ path, bare }) =>

@@ -1,15 +1,17 @@
-/** The files of the project as the tidy rules see them: with and without comments and strings. */
+/**
+ * Reads the project's files for the source code rules, with and without their comments and strings.
+ */
 
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** A file that a rule looks at. Blanked parts are spaces, so lines and columns stay. */
 export interface SourceFile {
-  /** From the root of the project, with `/`. */
+  /** The path relative to the project root, with `/` as the separator. */
   readonly path: string;
   readonly text: string;
   /** The text without comments. */
   readonly code: string;
-  /** The text without comments and without what strings and regular expressions say. */
+  /** The text without comments, and without the contents of strings and regular expressions. */
   readonly bare: string;
 }
 
@@ -17,11 +19,11 @@ export interface SourceFile {
 export interface Import {
   readonly specifier: string;
   readonly isTypeOnly: boolean;
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
 }
 
-/** What is made, brought by npm, or none of ours. */
+/** Folders that contain generated or third-party files. */
 const skipped: ReadonlySet<string> = new Set(['.git', 'node_modules', 'dist', 'lib', 'coverage']);
 
 /** Blanking takes longer than reading and most callers want only the text, so it is lazy. */
@@ -43,7 +45,7 @@ export function parseSource(path: string, text: string): SourceFile {
   };
 }
 
-/** All files below `root` whose name ends as `pattern` says. */
+/** Reads all files below `root` whose name matches `pattern`. */
 export function readSources(root: URL, pattern: RegExp, folder = ''): SourceFile[] {
   return readdirSync(new URL(folder, root), { withFileTypes: true }).flatMap((entry) => {
     const path = folder + entry.name;

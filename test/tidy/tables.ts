@@ -1,4 +1,4 @@
-/** Who may import whom. Change it with the design. */
+/** Defines which modules may import which. Update it when the design changes. */
 import type { ImportTable } from './rules.js';
 
 const leaves = [
@@ -13,7 +13,7 @@ const leaves = [
   'base/time',
 ];
 
-/** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
+/** The allowed imports of each module. `(types)` allows only types. Every module needs a row. */
 export const importTable: ImportTable = {
   'built-file': ['base/runtime/engine'],
   'base/print': [],
@@ -145,7 +145,7 @@ export const importTable: ImportTable = {
     'base/errors',
     'base/options',
   ],
-  // So do the queue and the cache. No module of the database knows of them.
+  // The same holds for the queue and the cache. No database module imports them.
   'features/shared': [
     'api (types)',
     'api/bounds/call-limit',
@@ -202,7 +202,7 @@ export const importTable: ImportTable = {
     'base/print',
     'base/time',
   ],
-  // The laboratory imports the database, never the reverse.
+  // The testing tools in lab/ import the database, never the reverse.
   'lab/faults': [
     'cluster/membership/plan',
     'raft/quorum',
@@ -321,7 +321,8 @@ export const importTable: ImportTable = {
   'lab/recording': ['raft (types)', 'raft/quorum', 'lab/check', 'lab/faults'],
   lab: ['lab/check', 'base/runtime/disposal'],
   cli: ['*'],
-  // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
+  // The remaining modules are outside the library. Only `cli`, the worker threads and the tests use
+  // its internals.
   workers: [
     'network',
     'cli/host-process',

@@ -1,4 +1,7 @@
-/** A real browser for the tests of one file. It ends with them. */
+/**
+ * Provides a Chromium browser that the tests of one file share, and helpers that show a recording
+ * in the dashboard.
+ */
 import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
@@ -10,16 +13,19 @@ import { needing } from '../support/slow.js';
 import { soak } from '../support/soak.js';
 import { executablePath } from './executable.js';
 
-/** Without Chromium, these tests are skipped. */
+/** Declares a browser test, which is skipped if Chromium is not installed. */
 export const withBrowser: typeof test.serial.skip = needing(existsSync(executablePath));
 
-/** The same for `soak` of test/support/soak.ts. */
+/** Like `withBrowser`, for a test that only soak runs include (see test/support/soak.ts). */
 export const soakWithBrowser: typeof soak = needing(existsSync(executablePath), soak);
 
-/** Nobody answers there but the test. */
+/** A fake URL whose requests the test intercepts. */
 export const address = 'http://balsa.test/?token=1';
 
-/** Opens a page that ends with its test, and that may not have had an error until then. */
+/**
+ * Returns a function that opens a page. The page closes with its test, and an error on it fails the
+ * test.
+ */
 export function pageOfFile(): (
   t: ExecutionContext,
   options?: BrowserContextOptions,
@@ -53,10 +59,10 @@ export async function showRecording(page: Page, recording: Recording): Promise<v
   await page.goto(address);
 }
 
-/** Scrubs to a moment of the recording, as a person does. */
+/** Moves the timeline slider to a moment of the recording. */
 export async function scrubTo(page: Page, at: number): Promise<void> {
-  // The slider gets its range with the first picture.
+  // The slider gets its range when the first frame is rendered.
   await page.getByRole('slider', { name: 'Timeline' }).and(page.locator('[max]')).fill(String(at));
-  // The next picture shows the moment.
+  // The next animation frame shows that moment.
   await page.evaluate('new Promise(requestAnimationFrame)');
 }

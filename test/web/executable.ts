@@ -1,2 +1,2 @@
-/** The browser of the tests and of the pictures: Debian's Chromium. */
+/** The path of Debian's Chromium, which the browser tests and the screenshots use. */
 export const executablePath = '/usr/bin/chromium';

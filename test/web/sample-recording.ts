@@ -1,8 +1,10 @@
 /**
- * A short recording with all that a page can show: two elections, a partition, a conflict, a crash.
+ * Provides a short recording with everything that the dashboard can show: two elections, a
+ * partition, a log conflict and a crash.
  *
- * `n2` is the leader in term 4. It is cut off together with `n4`, and goes on writing entries that never
- * commit. Meanwhile `n1` wins term 5. After the partition the two give up what they had written.
+ * `n2` is the leader in term 4. It is cut off together with `n4`, and keeps appending entries that
+ * never commit. Meanwhile `n1` wins term 5. After the partition heals, the two discard those
+ * entries.
  */
 import type {
   LogEntry,
@@ -14,7 +16,7 @@ import type {
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const hopMs = 400;
 
-/** Without `at`: the director knows it. */
+/** An event without `at`, which is filled in when the event is added. */
 type Take = RecordedEvent extends infer Any
   ? Any extends RecordedEvent
     ? Omit<Any, 'at'>

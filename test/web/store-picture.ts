@@ -1,4 +1,7 @@
-/** The picture of the store: the dashboard is attached to three processes, after two takeovers. */
+/**
+ * Takes the screenshot of the Store view, with the dashboard attached to three processes after two
+ * host failovers.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,7 +22,7 @@ export async function takeStorePicture(browser: Browser, path: string): Promise<
   const kill = (child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL') =>
     child.kill(signal) && once(child, 'exit');
   try {
-    // With one guest, it is known which process hosts next.
+    // With only one other process, it is certain which one becomes the next host.
     await start('fixtures/shop.js', 'data');
     for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
       await start('fixtures/shop.js', 'data');

@@ -1,9 +1,10 @@
 /**
- * Takes the pictures of the documentation: `npm run pictures`. They are in the package, so reduce
- * them to a palette afterwards: `pngquant --nofs --strip --force --ext .png FILES`.
+ * Takes the screenshots for the documentation (`npm run pictures`). They ship in the package, so
+ * reduce them to a palette afterwards: `pngquant --nofs --strip --force --ext .png FILES`.
  *
- * Those of the nodes show the same moment of a real cluster. The leader is cut off together with one follower,
- * and has written entries that never commit. The others have a new leader already.
+ * The screenshots of the Cluster view all show the same moment of a real cluster. The leader is cut
+ * off together with one follower, and has appended entries that never commit. The other nodes have
+ * already elected a new leader.
  */
 import { mkdirSync } from 'node:fs';
 import { chromium, type Page } from 'playwright-core';
@@ -62,11 +63,11 @@ async function stage({ nodes }: Cluster): Promise<string> {
   const deposed = await cluster.waitForLeader();
   const [follower = '', another = ''] = nodes.filter((node) => node !== deposed);
   await sell(1, ['Ada', 'Bob', 'Cyd', 'Dan'], deposed);
-  // A leader that hears no majority gives up. In slow motion, it still has the time to write.
+  // A leader steps down if it cannot reach a majority. Slow motion gives it time to write first.
   const slow = cluster.slowMotion({ hopMs: 50 });
   cluster.partition({ kind: 'symmetric', groups: [[deposed, follower]] });
   const before = endOf(follower);
-  // Nobody will ever hear that these seats are sold.
+  // These writes are never committed.
   void Promise.allSettled([sell(5, ['Eve'], deposed), sell(6, ['Eve'], deposed)]);
   const timeout = AbortSignal.timeout(30_000);
   while (endOf(follower) === before) {

@@ -386,7 +386,7 @@ class FaultyStore {
     for (const wake of this.#watchers.splice(0)) wake();
   }
 
-  /** Before and after the moment at which a call takes effect. */
+  /** Runs a call with a delay before and after the moment at which it takes effect. */
   async #around<T>(
     effect: () => T,
     { once, lock, signal }: WriteOptions = {},

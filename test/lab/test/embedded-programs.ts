@@ -12,13 +12,13 @@ interface Program {
   readonly run: (sim: Sim) => Promise<unknown>;
 }
 
-/** No fault outlasts this. */
+/** A timeout that is longer than any fault. */
 const patient = { timeoutMs: 600_000 };
 
 const both = <T>(sim: Sim, work: (store: Client) => Promise<T>): Promise<T[]> =>
   Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
 
-/** An embedded store has no other passing error. */
+/** Retries after timeouts, the only temporary error of an embedded store. */
 async function inTime<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -29,7 +29,7 @@ async function inTime<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Resolves to whether the write was done. */
+/** Resolves to whether the write was applied. */
 async function settled(error: RaftError): Promise<boolean> {
   if (error.details['outcome'] !== 'unknown') return false;
   return (await inTime(() => error.settle())).done;

@@ -10,7 +10,7 @@ import type { Sim } from '../../../src/lab/test/index.js';
 const ttlMs = 30_000;
 const free = { ifAbsent: true, ttlMs };
 
-/** Resolves to what gives the claim back, or to `false` if somebody else has it. */
+/** Resolves to a function that releases the claim, or to `false` if another worker holds it. */
 type Claim = (store: Client) => Promise<false | (() => Promise<unknown>)>;
 
 const dropping = (store: Client) => () => store.delete('claim');
@@ -25,7 +25,7 @@ interface Workers {
   readonly workMs?: number;
   /** What a worker does before it looks for the job. */
   readonly before?: (store: Client) => Promise<unknown>;
-  /** What it does between its claim and its result. */
+  /** What a worker does between claiming the job and writing its result. */
   readonly between?: (store: Client) => Promise<unknown>;
 }
 
@@ -103,8 +103,8 @@ export const stalledWorkers: Record<string, Workers> = {
 };
 
 /**
- * The first attempt puts the job off, and the next completes it. So the mistake shows only if the
- * first worker stalls, and the second one is left alone. `isFenced` mends it.
+ * Returns a test in which the first attempt postpones the job and the next completes it. The bug
+ * appears only if the first worker stalls and the second does not. `isFenced` fixes it.
  */
 export function workersTest(workers: Workers, { isFenced = false } = {}) {
   const { claim = byKey, names = ['a', 'b'], pollMs = 1_000, workMs = 500 } = workers;

@@ -2,7 +2,7 @@
  * Provides functions that encode a text with the encodings and line endings that various editors
  * and shells use.
  */
-/** One text, as editors and shells save it. */
+/** Converts line endings to CRLF. */
 const withReturns = (text: string): string => text.replaceAll('\n', '\r\n');
 
 export const savings: Readonly<Record<string, (text: string) => Buffer>> = {

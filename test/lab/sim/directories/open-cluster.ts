@@ -36,7 +36,7 @@ export function finish<T>(steps: Generator<unknown, T>): T {
 }
 
 export function writesIn({ contents }: DirectoryWithLog): number {
-  // The command of a recovery is longer.
+  // Ignore the entry that a recovery appends, which is longer than a write.
   const entries = [...contents.entries()];
   return entries.filter(({ kind, byteLength }) => kind === 'command' && byteLength === 1).length;
 }

@@ -48,12 +48,12 @@ class Life {
   readonly #dataDir: string | Readonly<Record<string, string>>;
   /** The folders of all nodes that the cluster has ever had, and the `dataDir`. */
   readonly #folders: string[];
-  /** Without changes, a node that was away comes back with a short log. */
+  /** The most membership changes. With none, an unmounted node returns with a short log. */
   readonly #changesMax: number;
   readonly #story: string[] = [];
   readonly #counts = { opened: 0, changed: 0, recovered: 0, refused: 0, simulatedMs: 0 };
   #violation: DirectoriesReport['violation'];
-  /** The last run, and the writes that it has acknowledged in all. */
+  /** The most recent run, and the total number of acknowledged writes. */
   #last: OpenCluster | undefined;
   #writes = 0;
   #lastName = 0;
@@ -184,7 +184,7 @@ class Life {
     this.#disks.settle(root);
   }
 
-  /** Whether a path that the options name is as the last run has left it. */
+  /** Whether at least one configured path is unchanged since the last run. */
   get #hasTrace(): boolean {
     const [dataDir, disks] = [this.#dataDir, this.#disks];
     if (this.#last === undefined) return false;

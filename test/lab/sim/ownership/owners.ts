@@ -29,19 +29,19 @@ export class Owners {
     revoked: 0,
     fenced: 0,
   };
-  /** The files of the claims that an operator has revoked. */
+  /** The claim (lock) files that an operator has revoked. */
   readonly revoked: Set<string> = new Set();
   readonly #kernel: SimulatedKernel;
   readonly #log = new SharedLog(directory);
   readonly #locks = new Map<SimulatedProcess, DirectoryLock>();
-  /** The acknowledged bytes of the log, by their places. */
+  /** The acknowledged bytes of the log, by offset. */
   readonly #acknowledged = new Map<number, number>();
 
   constructor(kernel: SimulatedKernel) {
     this.#kernel = kernel;
   }
 
-  /** The living processes that have the directory, with the files of their claims. */
+  /** The live processes that own the directory, with their claim files. */
   get present(): { readonly process: SimulatedProcess; readonly file: string }[] {
     const all = Array.from(this.#locks, ([process, { file }]) => ({ process, file }));
     return all.filter(({ process, file }) => process.isAlive && !this.revoked.has(file));
@@ -52,7 +52,7 @@ export class Owners {
     this.violation ??= { invariant, found: `${found}, at ${this.#kernel.time.nowMs()} ms` };
   }
 
-  /** Takes the directory, writes while `goesOn`, and gives it back. Never rejects. */
+  /** Locks the directory, writes while `goesOn` returns true, and unlocks it. Never rejects. */
   async run(process: SimulatedProcess, goesOn: () => boolean): Promise<string> {
     return await this.#guarded(process, async () => {
       using lock = await lockDirectory(directory, process);
@@ -71,7 +71,7 @@ export class Owners {
     });
   }
 
-  /** `balsa unlock`, by an operator who does not know whether the owner lives. Never rejects. */
+  /** Runs `balsa unlock` without knowing whether the owner is alive. Never rejects. */
   async unlock(process: SimulatedProcess): Promise<string> {
     const files = this.#log.fileSystem(process.files.exists, (write) => write());
     const list: typeof files.list = (path) => {
@@ -92,7 +92,7 @@ export class Owners {
     }
   }
 
-  /** The order of a node: look for the claim, write, look again, acknowledge. */
+  /** Writes as a node does: check the claim, write, check again, and then acknowledge. */
   async #write(
     process: SimulatedProcess,
     lock: DirectoryLock,

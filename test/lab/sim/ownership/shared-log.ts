@@ -8,7 +8,7 @@ import { segmentPath } from '../../../../src/storage/wal/wal-segment.js';
 
 export class SharedLog {
   readonly path: string;
-  /** An open file keeps its bytes when another one gets its name. */
+  /** The content of each file. An open file keeps its content when another replaces it. */
   readonly #files = new Map<string, number[]>();
 
   constructor(directory: string) {
@@ -20,7 +20,9 @@ export class SharedLog {
     return this.#files.get(this.path) ?? [];
   }
 
-  /** `carryOut` gets each write, and `exists` says which claims there are. */
+  /**
+   * Returns a file system. `carryOut` schedules each write, and `exists` checks for claim files.
+   */
   fileSystem(exists: FileSystem['exists'], carryOut: (write: () => void) => void): FileSystem {
     const files = this.#files;
     return {

@@ -113,7 +113,7 @@ class Run {
     process.exit();
   }
 
-  /** A process gets the lowest number that is free, so numbers come again at once. */
+  /** Starts a process with the lowest free pid, so that pids are reused immediately. */
   #spawn(): SimulatedProcess {
     const [prng, has] = [this.#prng, this.#has];
     const isRemote = has.remote && prng.chance(0.4);

@@ -15,7 +15,7 @@ import type { Member, Role, SharingMachine } from './machine.js';
 
 export const counterKey = 'n';
 export const registerKey = 'k';
-/** From a call to the nodes and back, if nobody is frozen. */
+/** The longest round trip of a call, if no process is frozen. */
 const wayMsMax = 50;
 
 /** What all applications of a run share. */
@@ -25,7 +25,7 @@ export interface Stage {
   readonly applications: readonly Application[];
   /** The longest pause between two calls. */
   readonly pauseMs: number;
-  /** No call begins afterwards. */
+  /** The time after which no new call starts. */
   readonly untilMs: number;
 }
 
@@ -33,23 +33,32 @@ export class Application implements Member {
   readonly process: SimulatedProcess;
   readonly role: Role;
   isSick = false;
-  /** Absent until it is open. */
+  /** The store, once it is open. */
   store: EmbeddedClient | undefined;
-  /** A cleaner has removed its sign of life, so it may lose its lock and its history. */
+  /**
+   * Whether a cleanup tool has deleted this process's liveness file, which can cost it its lock and
+   * its retained revisions.
+   */
   wasLost = false;
   isClosing = false;
-  /** Its calls, and its opening or close, that have not ended. */
+  /** The number of pending calls, including opening and closing the store. */
   pending = 0;
-  /** The last value of the counter that its watch has told. Absent if it has no watch. */
+  /** The last counter value that the watch delivered, or `undefined` if there is no watch. */
   watched: number | undefined;
   readonly #stage: Stage;
   readonly #prng: Prng;
   #lock: Lock | undefined;
-  /** It has failed to reach a host, so its watch may end with that reason. */
+  /** Whether the process has failed to reach a host, in which case its watch may fail too. */
   #wasCutOff = false;
-  /** The code with which a host that has other options has refused it. Its calls may get that. */
+  /**
+   * The error code with which a host with different options rejected this process. Its calls may
+   * fail with that code.
+   */
   #refusal: string | undefined;
-  /** The first value that its watch has told, and the first that it has counted to itself. */
+  /**
+   * The first counter values that the watch delivered, and that the process's own increment
+   * returned.
+   */
   readonly #first: { watched?: number; counted?: number; countedAtMs?: number } = {};
 
   constructor(stage: Stage, role: Role) {
@@ -60,7 +69,7 @@ export class Application implements Member {
     this.#begin(() => this.#run());
   }
 
-  /** Whether its process lives, and has not begun to end. */
+  /** Whether the process is alive and has not started to shut down. */
   get isActive(): boolean {
     return this.process.isAlive && !this.isClosing;
   }
@@ -183,7 +192,8 @@ export class Application implements Member {
     } catch (error) {
       const isExcused = !this.isActive || this.wasLost || this.#wasCutOff;
       const isOfNodes = isRaftError(error, 'RAFT_NO_QUORUM');
-      // The revision may be forgotten while the call is on its way, or end with a host that is silent.
+      // The revision may be compacted while the call is in flight, or be lost with an unresponsive
+      // host.
       const { countedAtMs = world.time.nowMs() } = this.#first;
       const { endedAtMs = Number.NaN } = host ?? {};
       const wasUnanswered = endedAtMs > calledAtMs - wayMsMax && endedAtMs < countedAtMs;

@@ -8,7 +8,7 @@ export interface FaultStage extends Stage {
   spawn(role: Role): void;
 }
 
-/** It acts on the host more often than on another process. */
+/** A fault. Its victim is the host more often than another process. */
 type SharingFault = (stage: FaultStage, victim: Application) => void;
 
 const durationsMs: readonly number[] = [20, 200, 1_000, 3_000];
@@ -33,7 +33,7 @@ function sicken({ machine, prng }: FaultStage, victim: Application): void {
 export const sharingFaults: Readonly<Record<string, SharingFault>> = {
   kill: (_, victim) => victim.kill(),
   'kill at a call': ({ machine, prng }, victim) => {
-    // The successor of the victim dies in the middle of its takeover.
+    // The victim's successor is killed in the middle of the host failover.
     let callsLeft = prng.int(1, 60);
     victim.kill();
     machine.beforeCall = (process) => {
@@ -70,7 +70,7 @@ export const sharingFaults: Readonly<Record<string, SharingFault>> = {
     }
     const sockets = machine.kernel.sockets.filter((path) => path.includes('/.sockets/'));
     for (const path of sockets.filter(() => prng.chance(0.5))) {
-      // The name of a sign is not known before its store is open.
+      // The name of a process's liveness file is unknown until its store is open.
       for (const one of applications) one.wasLost ||= path.endsWith(one.store?.owner ?? '');
       machine.remove(path);
     }

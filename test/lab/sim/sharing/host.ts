@@ -32,7 +32,7 @@ import type { SimulatedProcess } from '../system/process.js';
 
 const gatewayActor = firstClientActor;
 const localActor = firstClientActor + 1;
-/** Of the gateway and of the client in the host. */
+/** The actor ids of the gateway and of the host's own client. */
 export const hostActors: readonly ActorId[] = [gatewayActor, localActor];
 export const clusterId = 'simulated';
 
@@ -45,9 +45,9 @@ export interface HostParts {
   readonly settings: Settings;
   /** Whether the process cannot open files now. */
   readonly isSick: () => boolean;
-  /** No actor of any host has had this incarnation. */
+  /** Returns an incarnation number that no actor of any host has used. */
   readonly nextIncarnation: () => number;
-  /** Called when it has closed. */
+  /** Called when the host has closed. */
   readonly unlock: () => void;
 }
 
@@ -59,7 +59,7 @@ export class SimulatedHost implements Hosted {
   isEnded = false;
   readonly #events = new EventHub<ClusterEvent>(eventKinds);
   readonly #record: GatewayRecord;
-  /** The thread of the gateway. Its sockets close when it ends, as those of a process do. */
+  /** The gateway's thread. Like a process, it closes its sockets when it exits. */
   #gateway: SimulatedProcess | undefined;
 
   /** Starts the nodes. */
@@ -92,7 +92,7 @@ export class SimulatedHost implements Hosted {
     for (const node of world.nodes) node.start();
   }
 
-  /** Resolves when it listens. */
+  /** Starts the gateway, and resolves when it is listening. */
   async startGateway(): Promise<void> {
     const { world, kernel, folder, process } = this.parts;
     const thread = kernel.spawn();
@@ -110,7 +110,7 @@ export class SimulatedHost implements Hosted {
       if (Number.isFinite(delayMs)) timer = thread.clock.setTimer(Math.max(0, delayMs), wake);
     });
     const incarnation = world.wiring.space.incarnation(gatewayActor);
-    // Only the calls of operators need the rest of a context, and no seed makes them.
+    // Only operator calls need the rest of the context, and the simulation makes none.
     const messenger = { accept: () => false };
     const { space: shared } = world.wiring;
     const space = {
@@ -125,7 +125,7 @@ export class SimulatedHost implements Hosted {
     wake();
   }
 
-  /** With `restartsAfterMs` the supervisor starts it again, and without it gives it up. */
+  /** Crashes the gateway. The supervisor restarts it after `restartsAfterMs`, if that is set. */
   crashGateway(restartsAfterMs: number | undefined): void {
     const { world, process } = this.parts;
     if (!this.#gateway?.isAlive) return;
@@ -162,7 +162,7 @@ export class SimulatedHost implements Hosted {
     };
   }
 
-  /** The disk lets these nodes down. */
+  /** Makes the disks of these nodes fail. */
   fail(nodes: readonly SimNode[]): void {
     for (const node of nodes) {
       const failure = { nodeId: node.id, code: 'RAFT_STORAGE_FAILED', message: 'EMFILE' };
@@ -206,7 +206,7 @@ export class SimulatedHost implements Hosted {
     unlock();
   }
 
-  /** All of its threads end. */
+  /** Terminates all threads of the host. */
   end(): void {
     const { world } = this.parts;
     if (this.isEnded) return;
@@ -218,7 +218,7 @@ export class SimulatedHost implements Hosted {
     this.endedAtMs = world.time.nowMs();
   }
 
-  /** Gives an actor its mailbox. `turn` runs in its thread when it is woken. */
+  /** Creates an actor's mailbox. `turn` runs on the actor's thread whenever it is woken. */
   #link(
     id: ActorId,
     thread: SimulatedProcess,

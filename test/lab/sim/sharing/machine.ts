@@ -21,24 +21,25 @@ import type { SimulatedProcess } from '../system/process.js';
 import { cannotOpenFiles, hostActors, SimulatedHost } from './host.js';
 
 const socketFolder = '/data/.sockets';
-/** Of a first founder that has a path of its own. */
+/** The directory of the first node, if that node has a separate path. */
 export const firstDisk = '/first';
-/** It stands for the directories of all nodes. */
+/** One directory that represents those of all nodes. */
 const nodeDirectory = '/data/n1';
-/** How often a process may try the socket of the gateway while another one opens the directory. */
+/** How often a process may try the gateway's socket while another is opening the directory. */
 const attemptsMax = 8;
 
 /**
- * A `program` shares the store, and so does a `misfit`, with an option that differs. A `command`
- * gives the directory up to programs, and a `reader` only joins.
+ * A `program` opens the store as shared, and a `misfit` does so with one different option. A
+ * `command` hands the directory over when a program wants it, and a `reader` never becomes the
+ * host.
  */
 export type Role = 'program' | 'misfit' | 'command' | 'reader';
 
-/** A process, and what the seed has done to it. */
+/** A process, and the faults that have been injected into it. */
 export interface Member {
   readonly process: SimulatedProcess;
   readonly role: Role;
-  /** It cannot open the files of nodes. */
+  /** Whether the process is unable to open the nodes' files. */
   isSick: boolean;
 }
 
@@ -46,11 +47,14 @@ export class SharingMachine {
   readonly world: World;
   readonly kernel: SimulatedKernel;
   readonly places: SocketPlaces;
-  /** The last one. It may have ended. */
+  /** The most recent host, which may have exited. */
   host: SimulatedHost | undefined;
   /** Called before each call of a process to the kernel. */
   beforeCall: (process: SimulatedProcess) => void = () => {};
-  /** Attempts to reach the gateway during an opening. Absent once a socket was removed. */
+  /**
+   * Each process's attempts to reach the gateway while the directory is being opened, or
+   * `undefined` once a socket has been removed.
+   */
   #attempts: Map<SimulatedProcess, number> | undefined;
   readonly #processes = new Set<SimulatedProcess>();
   #incarnation = 1;
@@ -82,14 +86,14 @@ export class SharingMachine {
     return host?.parts.process === process && !host.isEnded ? host : undefined;
   }
 
-  /** SIGKILL. A process that is not known here is the thread of a gateway. */
+  /** Kills a process as SIGKILL does. An unknown process is a gateway's thread. */
   kill(process: SimulatedProcess): void {
     const victim = this.#processes.has(process) ? process : this.host?.parts.process;
     victim?.kill();
     if (victim) this.hostIn(victim)?.end();
   }
 
-  /** As a cleaner of temporary files does. */
+  /** Deletes a file, as a cleanup tool for temporary files would. */
   remove(path: string): void {
     this.#removals += 1;
     this.kernel.unlink(path);
@@ -159,7 +163,7 @@ export class SharingMachine {
     return host;
   }
 
-  /** An opening takes its time. The other processes have to sleep meanwhile. */
+  /** Simulates a slow log replay, during which the other processes must wait without polling. */
   async #replay(process: SimulatedProcess, removals: number): Promise<void> {
     const { world } = this;
     const attempts = new Map<SimulatedProcess, number>();

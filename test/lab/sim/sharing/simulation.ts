@@ -28,7 +28,7 @@ import { type Role, SharingMachine } from './machine.js';
 const livenessMs = 60_000;
 const lookEveryMs = 50;
 
-/** Seeds with these remainders have tiny bounds. No seed that had found a bug before has one. */
+/** Seeds with these remainders get tiny limits. The choice avoids the known regression seeds. */
 const small = { every: 13, remainders: [6, 8, 11, 12] };
 
 /** Runs the seeds up to the first violation. */
@@ -52,7 +52,10 @@ export async function runSharingSeed(
   }
 }
 
-/** Small tables and links are the subject of other seeds. Here history may be scarce. */
+/**
+ * Picks options that may leave little space for history. Other simulations cover small session
+ * tables and buffers.
+ */
 function drawSharingOptions(prng: Prng): ScenarioOptions {
   const roomy = { controlBytes: 2 ** 16, bulkBytes: 2 ** 16, answerBytes: 2 ** 16 };
   return {
@@ -72,7 +75,7 @@ class SharingSimulation implements FaultStage {
   readonly pauseMs: number;
   readonly untilMs: number;
   readonly #world: World;
-  /** As many programs are kept running, as a process manager does. */
+  /** The number of programs that are kept running, as by a process manager. */
   readonly #programs: number;
 
   constructor(seed: number, trace: TraceOptions['trace']) {
@@ -121,7 +124,7 @@ class SharingSimulation implements FaultStage {
     return one && `process ${one.process.pid} still waits`;
   }
 
-  /** Each seed has some of the kinds of faults. */
+  /** Schedules faults, using a random subset of the fault kinds. */
   #planFaults(): void {
     const { prng, machine } = this;
     const { time } = this.#world;
@@ -154,7 +157,7 @@ class SharingSimulation implements FaultStage {
     await this.#expect('every call ends', () => this.#waiting);
   }
 
-  /** Nobody has ended the host. If its nodes stay down, it has to make way by itself. */
+  /** Checks that service resumes. A host whose nodes stay down must step down automatically. */
   async #serve(): Promise<void> {
     const invariant = 'the store heals itself';
     let fresh = this.#start('program');
@@ -191,7 +194,7 @@ class SharingSimulation implements FaultStage {
     });
   }
 
-  /** Lets time pass until nothing is missing. */
+  /** Advances time until `missing` no longer reports a problem. */
   async #expect(invariant: string, missing: () => string | false | undefined): Promise<void> {
     const world = this.#world;
     const endMs = world.time.nowMs() + livenessMs;
@@ -209,7 +212,7 @@ class SharingSimulation implements FaultStage {
     }
   }
 
-  /** Repeats an attempt, which says what is missing. */
+  /** Repeats `attempt` until it no longer reports a problem. */
   async #until(invariant: string, attempt: () => Promise<string | false>): Promise<void> {
     let text: string | false = 'a call has no answer';
     let isTrying = false;

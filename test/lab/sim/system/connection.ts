@@ -5,12 +5,12 @@
 import { EventEmitter } from 'node:events';
 import type { Connection, OnReadOptions } from '../../../../src/base/system/system.js';
 
-/** What an end needs of the process that has it. */
+/** What one end of a connection needs from the process that owns it. */
 export interface EndOwner {
   readonly isAlive: boolean;
-  /** Runs code of the process after a delay, unless it is dead by then. A freeze holds it back. */
+  /** Runs a callback after a delay, unless the process has died. A freeze postpones it. */
   later(run: () => void): void;
-  /** How many of so many bytes one read gets. */
+  /** Returns how many of the available bytes one read receives. */
   pieceOf(byteLength: number): number;
   forget(end: Disposable): void;
 }
@@ -23,12 +23,12 @@ export class SimulatedConnection extends EventEmitter implements Connection, Dis
   readonly #owner: EndOwner;
   readonly #reading: OnReadOptions | undefined;
   #other: SimulatedConnection = this;
-  /** What the kernel holds for this end. */
+  /** The received data that this end has not read yet. */
   readonly #inbox: Buffer[] = [];
   #inboxBytes = 0;
-  /** Writes of this end for which the kernel had no room. */
+  /** Writes from this end that did not fit in the kernel's buffer. */
   #unsent: { readonly bytes: Buffer; readonly onWritten: (() => void) | undefined }[] = [];
-  /** Absent until somebody reads or pauses. */
+  /** `undefined` until the stream is first read or paused. */
   #isFlowing: boolean | undefined;
   #isReadDue = false;
 
@@ -67,7 +67,7 @@ export class SimulatedConnection extends EventEmitter implements Connection, Dis
     return this;
   }
 
-  /** The other end still reads what the kernel has taken. */
+  /** Closes this end. The other end can still read what the kernel has buffered. */
   destroy(): this {
     if (this.destroyed) return this;
     this.destroyed = true;

@@ -25,9 +25,9 @@ export interface KernelOptions {
 export class SimulatedKernel implements Kernel {
   readonly time: VirtualTime;
   readonly prng: Prng;
-  /** By their absolute paths, with `/`. Change them with `put` and `unlink`. */
+  /** The files by absolute path, with `/` as the separator. Change them with `put` and `unlink`. */
   readonly files: ReadonlyMap<string, SimulatedFile>;
-  /** Also those that have ended. */
+  /** All processes, including those that have exited. */
   readonly processes: SimulatedProcess[] = [];
   /** Called before each call of a process. It may kill that process, or remove files. */
   beforeCall: (process: SimulatedProcess, call: string, path: string) => void = () => {};
@@ -57,7 +57,7 @@ export class SimulatedKernel implements Kernel {
     return String(this.#ids.get(file));
   }
 
-  /** The paths of all socket files, also of dead ones: what a cleaner may remove. */
+  /** The paths of all socket files, including stale ones. A cleanup tool may delete any of them. */
   get sockets(): string[] {
     return [...this.#files].filter(([, { kind }]) => kind === 'socket').map(([path]) => path);
   }
@@ -66,13 +66,13 @@ export class SimulatedKernel implements Kernel {
     return [...this.#files.keys()].filter((path) => path !== '/' && dirname(path) === folder);
   }
 
-  /** Gives a file a path, in place of whatever had it. */
+  /** Stores a file at a path, replacing any existing file. */
   put(path: string, file: SimulatedFile): void {
     this.unlink(path);
     this.#files.set(path, file);
   }
 
-  /** Removes a file, or a folder with all that is in it. A listener goes on without its name. */
+  /** Removes a file, or a folder recursively. A listening socket stays open without its path. */
   unlink(path: string): void {
     if (this.#files.get(path)?.kind === 'folder') {
       for (const inner of this.pathsIn(path)) this.unlink(inner);
@@ -92,7 +92,7 @@ export class SimulatedKernel implements Kernel {
     return this.prng.next() * this.#delayMsMax * (this.prng.chance(0.05) ? 10 : 1);
   }
 
-  /** Runs all that is due until this time. */
+  /** Runs all events that are due by this time. */
   async runUntil(ms: number): Promise<void> {
     do await untilSettled();
     while (this.time.nextMs <= ms && this.time.runNext());

@@ -49,13 +49,13 @@ export interface Listener {
 }
 
 export interface ProcessOptions {
-  /** Default: a new number. */
+  /** The process id. Defaults to an unused one. */
   readonly pid: number;
-  /** Digits that name the namespace in which the number counts. */
+  /** Digits that identify the pid namespace. */
   readonly container: string;
-  /** Eight hexadecimal digits. Under another one, it is another machine, or this one restarted. */
+  /** The boot id, as eight hexadecimal digits. It differs between machines and after a reboot. */
   readonly boot: string;
-  /** Whether it has the files through a network. */
+  /** Whether the process accesses the files over a network. */
   readonly isRemote: boolean;
 }
 
@@ -66,15 +66,15 @@ export class SimulatedProcess implements System, EndOwner {
   readonly pid: number;
   readonly options: ProcessOptions;
   readonly hasSocketFiles: boolean = true;
-  /** It stands still while the process is frozen. Its `steady` does not. */
+  /** A clock that stops while the process is frozen. Its `steady` clock keeps running. */
   readonly clock: Clock;
   readonly files: Files;
   isAlive = true;
   readonly #kernel: Kernel;
-  /** What the kernel closes at its end. */
+  /** The resources that the kernel closes when the process exits. */
   readonly #open = new Set<Disposable>();
   readonly #exitActions = new Set<{ readonly step: ExitStep; readonly action: () => void }>();
-  /** What has come while it is frozen. */
+  /** The events that have arrived while the process is frozen. */
   #held: (() => void)[] = [];
   #frozenSinceMs: number | undefined;
   #frozenMs = 0;
@@ -110,7 +110,7 @@ export class SimulatedProcess implements System, EndOwner {
       try {
         action();
       } catch {
-        // A real exit goes on too.
+        // A real process also continues to exit if an exit hook throws.
       }
     }
     this.kill();
@@ -121,7 +121,7 @@ export class SimulatedProcess implements System, EndOwner {
     this.#frozenSinceMs ??= this.#kernel.time.nowMs();
   }
 
-  /** SIGCONT. What has come meanwhile arrives in any order. */
+  /** SIGCONT. Events that arrived during the freeze are delivered in random order. */
   thaw(): void {
     if (this.#frozenSinceMs === undefined) return;
     this.#frozenMs += this.#kernel.time.nowMs() - this.#frozenSinceMs;
@@ -156,7 +156,7 @@ export class SimulatedProcess implements System, EndOwner {
   connect(path: string, reading?: OnReadOptions): Promise<Connection> {
     return this.#answer(() => {
       const { listener } = this.#find('connect', path);
-      // Only the kernel that has a socket can connect to it.
+      // A socket is reachable only from the machine on which it was created.
       const isHere = listener?.process.options.boot === this.options.boot;
       if (!listener?.isOpen || !isHere) throw systemError('ECONNREFUSED', path);
       const { process: server } = listener;
@@ -189,7 +189,7 @@ export class SimulatedProcess implements System, EndOwner {
     return Buffer.from(Array.from({ length: byteCount }, draw)).toString('hex');
   }
 
-  /** All machines have the same name, as Windows and its WSL do. */
+  /** Returns a process's identity. All machines share one host name, as Windows and WSL do. */
   markOf(pid: number = this.pid): ProcessIdentity {
     const { container: pidSpace, boot } = this.options;
     const at = pid === this.pid ? this.#kernel.processes.indexOf(this) : this.#indexOf(pid);
@@ -225,7 +225,7 @@ export class SimulatedProcess implements System, EndOwner {
     else run();
   }
 
-  /** Does a call now, and tells its result later. */
+  /** Executes a system call immediately, and delivers its result later. */
   #answer<T>(call: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       try {
@@ -253,7 +253,7 @@ export class SimulatedProcess implements System, EndOwner {
       const fire = (): void => {
         const leftMs = dueMs - nowMs();
         if (timer === undefined) return;
-        // Sums of fractions are not exact.
+        // Allow for floating-point rounding.
         if (leftMs > 1e-6) arm(leftMs);
         else callback();
       };

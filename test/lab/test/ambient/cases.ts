@@ -20,7 +20,7 @@ export { SmallWorld, simulated };
 const sleep = (delayMs: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, delayMs));
 
-/** The same in all realms, which arrays are not under Jest. */
+/** Compares as JSON, because under Jest, arrays from different realms are not deeply equal. */
 const same = (actual: unknown, expected: unknown): void =>
   assert.equal(JSON.stringify(actual), JSON.stringify(expected));
 
@@ -205,7 +205,7 @@ export const cases: Record<string, () => Promise<unknown>> = {
   },
 };
 
-/** All that a simulation covers, and whether it is an own property. */
+/** Lists the globals that a simulation replaces, and whether each is an own property. */
 export function globals(): unknown[] {
   const owners: [object, string[]][] = [
     [globalThis, ['Date', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']],

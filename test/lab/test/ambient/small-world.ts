@@ -21,7 +21,7 @@ export class SmallWorld implements SimulationContext {
   readonly timers = new Set<Pending>();
   readonly failures: unknown[] = [];
   readonly unhandled = new Map<object, unknown>();
-  /** All real work that was begun. */
+  /** The real asynchronous operations that were started. */
   readonly begun: string[] = [];
   unfinished = 0;
   readonly #prng: Prng;
@@ -53,7 +53,7 @@ export class SmallWorld implements SimulationContext {
     return { [Symbol.dispose]: () => void this.unfinished-- };
   }
 
-  /** Rejects if `work` waits for something that the world does not know. */
+  /** Runs `work`, and rejects if it waits for something outside the simulation. */
   async run<T>(work: () => T): Promise<Awaited<T>> {
     const installation = installAmbient();
     try {

@@ -19,7 +19,10 @@ export const assertions = {
   'late-check': `The state machine 'stock' has a bug: apply() changes the state and then throws.`,
 } as const;
 
-/** `simulate` names these itself. Their `wrong` and `right` are values of its option `machines`. */
+/**
+ * The state machine bugs, which `simulate` detects without an assertion. Their `wrong` and `right`
+ * exports are values for its `machines` option.
+ */
 export const ofMachines = ['forgotten-field', 'late-check'];
 
 export type Mistake = keyof typeof assertions;

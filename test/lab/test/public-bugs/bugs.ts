@@ -17,7 +17,7 @@ export interface PublicBug {
 }
 
 const onBoth = (run, work) => ['a', 'b'].map((name) => run(name, (store) => work(store, name)));
-/** What the reported clients do after a read timeout. */
+/** Retries after a timeout, as the clients in the reports do. */
 const again = (call) => call({ timeoutMs: 3_000 }).catch(() => again(call));
 
 export const bugs: readonly PublicBug[] = [
@@ -60,7 +60,7 @@ export const bugs: readonly PublicBug[] = [
     report: 'haraka/Haraka#980',
     title: 'the counter of a rate limit gets no TTL',
     program: async (count, { run, store }) => {
-      // A limiter must not hold its request up.
+      // A rate limiter must not delay its request for long, hence the short timeout.
       await Promise.allSettled(onBoth(run, (own) => count(own, { timeoutMs: 1_000 })));
       assert.notEqual(await store.ttl('calls'), Infinity);
     },
@@ -176,7 +176,7 @@ export const bugs: readonly PublicBug[] = [
       const dispatch = async (own) => {
         for await (const key of own.keys({ prefix: 'outbox/' })) {
           await send(own, key);
-          // The next round takes what is left.
+          // If the delete fails, the next round finds the message again.
           await own.delete(key, { timeoutMs: 1_000 }).catch(() => {});
         }
       };

@@ -18,7 +18,7 @@ function withMistake(code: string, mistake: Mistake | undefined): string {
   return code.replace(mistake[0], () => mistake[1]);
 }
 
-/** A function that a recipe declares. It can call the others. */
+/** Returns a function that a recipe declares. That function can call the other recipes. */
 export function functionOf(name: string, mistake?: Mistake) {
   const page = pages.find(({ path }) => path === 'docs/guide/recipes.md');
   const code = page.text.match(/^(?:async )?function \w+\(.*?^}/gms).join('\n');
