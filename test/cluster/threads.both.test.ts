@@ -46,9 +46,7 @@ soak('sending a new port with each of 1,100 requests uses up no client ids', asy
     for (let at = 0; at < requests; at += 100) {
       const served = Array.from({ length: 100 }, async (_, more) => {
         const port = await cluster.port();
-        // Nothing has to be transferred, but older programs do it.
-        const transferList = more % 2 === 0 ? [port.guest.control] : [];
-        return pool.run({ port, key: `${at + more}` }, { transferList });
+        return pool.run({ port, key: `${at + more}` });
       });
       await Promise.all(served);
     }

@@ -63,15 +63,16 @@ for (const threads of [0, 1, 3]) {
 }
 
 test.serial(
-  'after a restart from snapshots, which include the sessions, a repeated cas is not applied again (pitfall 25)',
+  'after a restart from snapshots, which include the sessions, a repeated write is not applied again (pitfall 25)',
   async (t) => {
     const dataDir = directoryOf(t);
     const options = { ...small, dataDir };
+    const once = { session: 'importer', serial: 1 };
     {
       await using cluster = await createCluster(options);
+      await cluster.increment('counter', 1, { once });
       const value = new Uint8Array(8000);
       for (let at = 0; at < 300; at += 1) await cluster.set(`k${at % 20}`, value);
-      await cluster.cas('counter', undefined, 1);
       await cluster.waitForConverged();
     }
     // The log is compacted, so every node reads its sessions from a snapshot.
@@ -84,7 +85,7 @@ test.serial(
 
     await using cluster = await createCluster(options);
 
-    t.false((await cluster.cas('counter', undefined, 2)).succeeded);
+    t.is(await cluster.increment('counter', 1, { once }), 1);
     t.truthy((await cluster.waitForConverged()).digest);
     t.is(await cluster.get('counter'), 1);
   },
