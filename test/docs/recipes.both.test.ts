@@ -22,7 +22,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url));
 /** The files must not find an etcd, or the test runner that runs this test. */
 const env = { PORT: '0', TMPDIR: process.env['TMPDIR'] };
 
-/** A project that has the files of the docs, and the packages that they import. */
+/** Creates a project with the documentation's example files and the packages that they import. */
 function projectOf(t: ExecutionContext): string {
   const project = directoryOf(t);
   for (const [name, text] of Object.entries(exampleFiles)) writeFileSync(join(project, name), text);

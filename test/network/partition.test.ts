@@ -158,7 +158,7 @@ test('in a majorities ring, every node is connected to a bare majority in both d
   for (let size = 1; size <= 15; size++) {
     const nodes = nodesOf(size);
     const seen = [...views(nodes, majoritiesRing(nodes)).values()].map((view) => view.size);
-    // An odd number of nodes cannot all have an odd number of neighbours: one has one more.
+    // An odd number of nodes cannot all have an odd number of neighbors: one has one more.
     const isUneven = size % 2 === 1 && (majority(size) - 1) % 2 === 1;
     const expected = new Array<number>(size).fill(majority(size));
     if (isUneven) expected[0] = majority(size) + 1;

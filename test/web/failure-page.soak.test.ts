@@ -1,6 +1,6 @@
 /**
- * Tests, in a browser, the HTML page that `simulate()` writes for a failed seed. The page shows
- * each client's calls in a separate lane.
+ * Tests the HTML page that `simulate()` writes for a failed seed, in a browser. The page shows each
+ * client's calls in a separate lane.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

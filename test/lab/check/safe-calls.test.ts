@@ -51,11 +51,7 @@ const version = (version: number): Call => [
 
 const right: Readonly<Record<string, readonly Call[]>> = {
   'a retry with an idempotency key gets the first response': [paid, repeated, get(1)],
-  'a retry reveals the result of a call with an unknown outcome': [
-    [pay, unknown],
-    get(1),
-    repeated,
-  ],
+  'a retry with an idempotency key reveals an unknown outcome': [[pay, unknown], get(1), repeated],
   'a call that was not applied leaves its idempotency key unused': [
     [pay, notDone],
     [other, { value: 1 }],

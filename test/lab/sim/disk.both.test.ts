@@ -46,7 +46,7 @@ for (const isDelayed of [false, true]) {
       watch: { append: () => {}, recovered: () => {}, countCoverage: () => {} },
       isDelayed,
       drawSyncMs: () => 0,
-      // The suite restarts without a sync and expects to find all: nothing is lost here.
+      // The conformance suite restarts without a sync and expects all data, so nothing is lost.
       drawKept: (writes) => writes,
     });
     return {

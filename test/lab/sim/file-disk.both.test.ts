@@ -61,7 +61,7 @@ testConformance('a simulated directory', (limits) => {
   let last: Storage | undefined;
   return {
     open: () => {
-      // The suite restarts without a sync and expects to find all.
+      // The conformance suite restarts without a sync and expects all data to be there.
       last?.sync(() => {});
       disk.crash();
       last = disk.open();

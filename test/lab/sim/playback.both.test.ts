@@ -22,7 +22,7 @@ async function record(directory: string): Promise<void> {
   await using cluster = await createCluster({
     recordTo: directory,
     seed: 11,
-    // A busy machine must not add elections of its own.
+    // Long timeouts keep a busy machine from causing extra elections.
     electionTimeout: { minMs: 2_000, maxMs: 4_000 },
     entryBytesMax: 4096,
     checkpointBytes: 4096,

@@ -11,7 +11,7 @@ import { directoryOf } from '../../../support/directory.js';
 import { sized, test, times } from '../../../support/soak.js';
 import { failureOf } from '../programs.js';
 
-/** Writes a seat reservation with extra code. It also logs, which must never be blamed. */
+/** Writes a seat reservation state machine with extra code. Its logging must never be reported. */
 function seatsWith(t, code) {
   const { create = '', apply = '', query = '', snapshot = '', restore = '' } = code;
   const source = `import { setTimeout as sleep } from 'node:timers/promises';

@@ -16,7 +16,10 @@ type Code = readonly [top: string, stored: string];
 
 const imports = `import { randomBytes, randomInt, randomUUID } from 'node:crypto'; import { hostname } from 'node:os';`;
 
-/** The top-level code is on line 1, and the expression on line 3. The log is never to blame. */
+/**
+ * The top-level code is on line 1, and the expression on line 3. The logging must never be
+ * reported.
+ */
 function bodyOf([top, stored]: Code, query = 'rows'): string {
   return `${top}
     function createStateMachine() { let rows = []; return {

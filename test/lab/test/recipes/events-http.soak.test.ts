@@ -45,7 +45,7 @@ async function request(port: number, id?: string): Promise<IncomingMessage> {
   return (await once(get({ host: '127.0.0.1', port, headers, agent: false }), 'response'))[0];
 }
 
-/** Ends with the connection, and drops an event that is cut short, as a browser does. */
+/** Yields events until the connection closes, and drops a truncated one, as a browser does. */
 async function* eventsOf(response: IncomingMessage): AsyncGenerator<SentEvent> {
   let rest = '';
   try {
