@@ -101,8 +101,9 @@ function helpOf({ help, expected, default: defaultValue }: Setting<unknown>): st
 }
 
 /**
- * Splits a flag's help into its text and the default that it states at its end, if any. A help
- * states a default in words when no single value stands for it.
+ * Splits a flag's help text into the description and the default that is stated at its end, if any.
+ * The text states the default in words if it is not a fixed value, as in "(default: no key
+ * exists)".
  */
 export function splitDefault(help: string): [text: string, stated: string | undefined] {
   const match = / \(default: (.*)\)$|[;,] (?:by default|default:?) (.*)$/.exec(help);

@@ -3,7 +3,8 @@ import { Help, type HelpConfiguration } from 'commander';
 
 /**
  * Lists the groups with these headings as a single `Commands:` section, because tools that parse
- * the help look for that heading. They stop at an empty line, so the separators hold a space.
+ * the help look for that heading. Those tools stop at an empty line, so the lines between groups
+ * contain a space.
  */
 export function groupedCommands(headings: readonly string[]): HelpConfiguration {
   return {

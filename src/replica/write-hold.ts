@@ -4,7 +4,7 @@
  * A sync blocks the leader's thread. Under a steady load, each sync starts as soon as the previous
  * one ends, and an acknowledgement that arrives just after that stays unread for a whole sync:
  *
- *     at once:  │ sync A │ sync B │ respond to A        ^ the followers' acknowledgement of A
+ *     no hold:  │ sync A │ sync B │ respond to A        ^ the followers' acknowledgement of A
  *                          ^
  *     held:     │ sync A │  respond to A, │ sync B │
  *                          ^

@@ -2,7 +2,7 @@
  * Implements `balsa unlock`, which removes stale ownership claims (lock files) from data
  * directories.
  *
- * A process claims the directories of its nodes, and balsa normally detects by itself that the
+ * A process claims the directories of its nodes, and balsa normally detects automatically that the
  * owner of a claim has exited. Sometimes that cannot be proven, for example after the crash of
  * another machine that shares the disk, and an operator must revoke the claim. The command fails
  * without changing anything if an owner is known to be running. It has nothing to do with the locks

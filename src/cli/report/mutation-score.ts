@@ -68,7 +68,7 @@ export interface ScoredBug {
   readonly pinned: { readonly invariant: string | null } | null;
   /** The mechanism, if any, that compensates for the bug so that no invariant can be violated. */
   readonly safeguard: string | null;
-  /** The commit at which this bug was measured again on its own, after the full run. */
+  /** The commit at which this bug was measured again separately, after the full run. */
   readonly renewedAt?: string;
 }
 

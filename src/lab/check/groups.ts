@@ -1,6 +1,4 @@
-/**
- * Groups items by key, preserving their order. Stands in for `Map.groupBy`, which Node.js 20 lacks.
- */
+/** Groups items by key, preserving their order. Replaces `Map.groupBy`, which Node.js 20 lacks. */
 export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
   const groups = new Map<K, T[]>();
   for (const item of items) {

@@ -147,7 +147,8 @@ export async function checkHistory(
     const limits = { clock: systemClock, deadlineMs, cacheMax, stepsMax, isMemoryFull };
     // Each operation takes at least one step, so a longer part goes straight to the pool.
     const result = length > stepsMax ? undefined : checkPart(problem, limits);
-    // A worker thread has a heap of its own, which may have more room than this one.
+    // Also use the pool if memory ran out, because a worker thread has its own heap, which may have
+    // more free space.
     if (result === undefined || result.exhausted === 'steps' || result.exhausted === 'memory') {
       hard.push({ at, problem, deadlineMs, cacheMax });
     } else keys[at] = keyResult(part, result);

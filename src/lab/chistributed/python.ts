@@ -4,7 +4,7 @@
  * for character.
  */
 
-/** A JSON value. `undefined`, which stands for an absent value, is treated as null. */
+/** A JSON value. `undefined`, which represents an absent value, is treated as null. */
 export type JsonValue =
   | null
   | undefined

@@ -5,7 +5,7 @@
  * A workload is an endless generator that represents one process (a logical client). It yields a
  * request, and receives the response as the value of the `yield`.
  *
- * The `append` and `bank` workloads need no checker of their own. An append is a compare-and-swap
+ * The `append` and `bank` workloads need no dedicated checker. An append is a compare-and-swap
  * (`cas`) from the list that was read to the same list plus one element, and a transfer is a `cas`
  * on one value that holds all accounts. If an append is lost or duplicated, or money appears or
  * disappears, the history is not linearizable.

@@ -1,8 +1,8 @@
 /**
- * Words an error for the user of the dashboard or `balsa top`. balsa's errors are written for
+ * Rewords an error for the user of the dashboard or `balsa top`. balsa's errors are written for
  * programmers, so their advice names methods and arguments. This file replaces such advice with the
- * control that does the same. Options of the store, such as `storeBytesMax`, stay in the text,
- * because an operator can change them.
+ * name of the equivalent button or command. Options of the store, such as `storeBytesMax`, stay in
+ * the text, because an operator can change them.
  */
 
 const rewordings: readonly (readonly [RegExp, string])[] = [

@@ -27,7 +27,10 @@ export interface LiveFault extends Pick<Fault, 'name' | 'effect'> {
   release(): MaybePromise<void>;
 }
 
-/** The faults of one operator. `OperatorFaults` tracks them, in the cluster's process. */
+/**
+ * Injects and undoes the faults of one operator, such as a dashboard. `OperatorFaults` implements
+ * this in the cluster's process.
+ */
 export interface OwnFaults {
   /** Resolves to the network fault that the order installed, if any. */
   carryOut(order: OperatorOrder, options?: OrderOptions): Promise<LiveFault | undefined>;

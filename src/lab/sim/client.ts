@@ -295,7 +295,10 @@ export class SimClient {
 const storeIds = new WeakMap<object, string>();
 let worlds = 0;
 
-/** Worlds have equal run ids, but a lock that one leaves held must not affect the next. */
+/**
+ * Returns a unique store id for a world. The run id cannot serve, because different worlds have the
+ * same one, and a lock that one world leaves held must not affect the next.
+ */
 function storeIdOf(world: object): string {
   const id = storeIds.get(world) ?? `world ${worlds++}`;
   storeIds.set(world, id);

@@ -25,7 +25,7 @@ import type { World } from './world.js';
 const workloadErrors: readonly string[] = [precondition, keyUsed, interrupted];
 
 /**
- * Transient errors. With `retry`, a call that has no timeout of its own must not fail with these.
+ * Transient errors. With `retry`, a call that has no explicit timeout must not fail with these.
  */
 const transientErrors = /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LOG_FULL)$/;
 

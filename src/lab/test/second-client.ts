@@ -2,7 +2,7 @@
  * An additional store client for one simulated application process (a `SimThread`) in `simulate`.
  *
  * A `SimThread` is itself a client with fixed `retry` and timeout settings. If the application
- * opens a store with different settings, that store needs a client of its own, which must still
+ * opens a store with different settings, that store needs a separate client, which must still
  * suffer the same faults as the thread.
  */
 import { SimClient, type SimClientOptions } from '../sim/client.js';

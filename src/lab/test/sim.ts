@@ -215,7 +215,8 @@ function run<T>(
       }
       thread.runs.delete(crashed);
     };
-    // A floating promise here would make every pending call of the run look forgotten.
+    // Add a handler, because `ForgottenWork` would otherwise see a floating promise and report
+    // every pending call of this run as not awaited.
     start().catch(reject);
   });
   const result = bed.work.watch(thread, site, running);

@@ -10,7 +10,8 @@ import { TextDecoder } from 'node:util';
  * compare equal.
  */
 export function decoderFor(start: Uint8Array): TextDecoder {
-  // A stream may deliver half of the mark. That is enough, because UTF-8 uses neither of its bytes.
+  // The first chunk may contain only one byte of the mark. That is enough, because neither byte
+  // occurs in UTF-8.
   const isMarked = (...mark: number[]): boolean =>
     start.subarray(0, mark.length).every((byte, at) => byte === mark[at]);
   const encoding = isMarked(0xff, 0xfe) ? 'utf-16le' : isMarked(0xfe, 0xff) ? 'utf-16be' : 'utf-8';

@@ -1,6 +1,7 @@
 /**
- * Tells a key's lease from its TTL. In an embedded cluster, the entry of a key with a TTL has a
- * `leaseId` too, which encodes the deadline (`protocol/entry.ts`).
+ * Distinguishes a key that is attached to a lease from one that only has a TTL. In an embedded
+ * cluster, both have a `leaseId`, but for a TTL that id encodes the expiry time
+ * (`protocol/entry.ts`).
  */
 import { firstDeadlineId } from '../../protocol/entry.js';
 

@@ -2,9 +2,9 @@
  * Lists the nodes of the cluster in a data directory, along with any problem that would keep a node
  * or the whole cluster from starting. `balsa log` and `balsa status` use this list.
  *
- * The code surveys the directories read-only and calls `decide`, just as a real start does, so that
- * the commands report what a start would find. Conditions that a start repairs automatically are
- * not reported as problems.
+ * The code surveys the directories read-only and calls `decide`, just as a cluster does at startup,
+ * so that the commands report the same problems. Conditions that are repaired automatically at
+ * startup are not reported as problems.
  */
 import { basename, dirname, join, resolve } from 'node:path';
 import type { RaftError } from '../../../base/errors.js';
@@ -22,9 +22,7 @@ import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-syst
 
 export interface StoredNode {
   readonly id: string;
-  /**
-   * The node's directory. If it is directly inside the given path, it is spelled with that prefix.
-   */
+  /** The node's directory. A direct child of the user's path is given as `join(path, name)`. */
   readonly directory: string;
   /**
    * Why the node cannot use its directory. Damage within the log is left for `verifyLog` to report.
@@ -74,8 +72,8 @@ function reportOn(survey: Survey, places: NodeLocations): StoredNodes {
     });
     return { nodes, problems: nodes.length > 0 ? [] : [decision.error] };
   }
-  // Skip tentative nodes, which were added by an incomplete membership change. A start removes
-  // them.
+  // Skip tentative nodes, which were added by an incomplete membership change. They are removed at
+  // the next startup.
   const members = decision.nodes.filter(({ nodeId }) => !places.stored?.tentative.includes(nodeId));
   const nodes = members.map((node) => {
     const isIgnored =
@@ -92,8 +90,8 @@ function reportOn(survey: Survey, places: NodeLocations): StoredNodes {
 }
 
 /**
- * Whether a start would repair this node automatically, by upgrading it from an old format or by
- * finishing an interrupted replacement of its files.
+ * Whether this node would be repaired automatically at startup, by upgrading it from an old format
+ * or by finishing an interrupted replacement of its files.
  */
 function isRepairedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdicts): boolean {
   const { identity, nodeId } = node;

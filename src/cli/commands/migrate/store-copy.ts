@@ -241,7 +241,7 @@ class BatchWriter {
 
   async add(pair: Pair): Promise<void> {
     const bytes = pair.wanted?.value.length ?? 0;
-    // A value that exceeds the batch size is sent in a batch of its own.
+    // A value that exceeds the batch size is sent in a separate batch.
     const isFull = this.#batchBytes + bytes > batchBytesMax || this.#batch.length === batchKeysMax;
     if (isFull) this.flush();
     this.#batch.push(pair);

@@ -157,7 +157,8 @@ async function acquire(
     return await store.lock(name, { ttlMs, signal, ...(waitMs && { timeoutMs: waitMs }) });
   } catch (error) {
     if (waitMs === undefined || !isRaftError(error, 'RAFT_TIMEOUT')) throw error;
-    // Tell a busy lock from an unresponsive store: in the latter case this empty commit throws.
+    // Distinguish a busy lock from an unresponsive store: in the latter case this empty commit
+    // throws.
     await store.atomic().commit({ signal });
     return undefined;
   }

@@ -94,7 +94,7 @@ export async function openTarget(
 
 /**
  * Opens the store with its codec, for commands that need decoded values. If the codec is not
- * recorded, the first value under `prefix` is sampled to tell balsa's codec from JSON.
+ * recorded, the first value under `prefix` is sampled to distinguish balsa's codec from JSON.
  */
 export async function openDecoded(
   flags: TargetFlags,

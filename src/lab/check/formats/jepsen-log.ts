@@ -11,7 +11,10 @@ import { parseEdn } from './edn.js';
 
 const beginning = /(?:^|\bjepsen\.(?:util|print)\b(?:\s*[-:])?)\s*(\d+|:?nemesis)(?=\s+:|\s*$)/;
 const fields = /^\s+(:\S+)\s+(:\S+)\s+(\S.*)$/;
-/** Text that can only be an operation, so that a damaged one is not skipped like other log lines. */
+/**
+ * Matches text that occurs only in operation lines. It ensures that a damaged operation is
+ * reported, instead of being skipped as an unrelated log line.
+ */
 const operationTrace =
   /\bjepsen\.(?:util|print)[\s:-]+\d+\s+:?(?:invoke|ok|fail|info)\b|\s:(?:invoke|ok|fail|info)\s+:(?:read|write|cas)\s/;
 const porcupinePrefix = /^INFO\s+jepsen\.util\s+-\s/;
@@ -38,7 +41,7 @@ export function parseLogLine(text: string, line: number): Json | undefined {
       const advice = 'Put a value of several parts in brackets, as in [1 2].';
       throw invalidHistory(line, `has text after its value: ${formatValue(rest)}. ${advice}`);
     }
-    // Porcupine treats such a failed cas as proof that the register held a different value.
+    // In Porcupine's test data, a failed cas means that the register held a different value.
     const isMismatch = type === ':fail' && f === ':cas' && Array.isArray(value);
     const error = rest || (isMismatch && porcupinePrefix.test(text) ? precondition : null);
     return { process: Number(process), type, f, value, error };

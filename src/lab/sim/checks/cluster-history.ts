@@ -118,7 +118,8 @@ export class ClusterHistory {
     }
     this.#leaders.set(term, nodeId);
     for (const [earlier, index] of this.#committedThrough) {
-      // Entries before the start of the node's log were committed and applied there.
+      // Skip entries that the node has trimmed from its log, because it must have committed and
+      // applied them.
       if (earlier >= term || index < log.firstIndex - 1) continue;
       if (log.termAt(index) !== this.committedTerm(index)) {
         const text =

@@ -62,7 +62,8 @@ function hasCapacity({ options, operations, programs = [] }: Scenario): boolean 
   const isKept = [options, ...restarts].every(({ sessionsMax = Infinity, store }) => {
     return sessionsMax >= 1_000 && store?.sessionTtlMs === undefined;
   });
-  // Named sessions never acknowledge their cached responses, so they lose the oldest ones.
+  // Clients never acknowledge the cached responses of named sessions, so a tiny `namedBytes` evicts
+  // the oldest ones.
   const hasNames =
     operations.some(({ writeName }) => writeName) ||
     programs.some(({ kind, hasKeys }) => kind === 'payments' && !hasKeys);

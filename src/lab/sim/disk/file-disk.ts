@@ -214,7 +214,7 @@ export class FileDisk implements Disk {
   #begin(live: Storage): Storage {
     const sync = live.sync.bind(live);
     const { syncMs = 0 } = this.#options;
-    // The storage cannot measure this itself, because virtual time stands still during a call.
+    // The storage cannot measure this itself, because virtual time does not advance during a call.
     const timed = Object.assign(live, { blockedMs: 0 });
     this.#incarnation = new StorageIncarnation({
       live,

@@ -31,8 +31,8 @@ const hourMs = 3_600_000;
 /** The tolerance for expiry times, which are rounded up to integer ms. */
 const slackMs = 1.001;
 /**
- * The tolerance on an idle cluster. With no other writes, the leader has to commit an entry of its
- * own to delete a key.
+ * The tolerance on an idle cluster. With no other writes, the leader has to commit an extra entry
+ * to delete a key.
  */
 const idleSlackMs = 300;
 /** The interval at which the main thread checks the wall clock for jumps. */
@@ -90,7 +90,7 @@ class DeadlineChecker {
   readonly probes: { readonly calledMs: number; readonly doneMs: number }[] = [];
   readonly #program: Program;
   /**
-   * All writes, by the unique number in their value. Number 0 stands for a counter that was
+   * All writes, by the unique number in their value. Number 0 represents a counter that was
    * recreated after it expired.
    */
   readonly #writes = new Map<number, Write>([[0, { calledMs: 0, ttlMs: hourMs, doneMs: never }]]);

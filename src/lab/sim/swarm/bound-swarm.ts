@@ -129,8 +129,9 @@ function changedOf(wanted: SimBounds): Partial<SimBounds> {
 }
 
 /**
- * Makes a tiny `allBytes` effective. On its own it never causes a batch to be deferred: short
- * responses must also be counted, and must fill a session's share.
+ * Makes a tiny `allBytes`, the limit on all cached responses, take effect. That limit defers a
+ * batch only if short responses count towards it and a session has used up its share, so the
+ * related limits are lowered too.
  */
 function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
   if (bounds.allBytes === undefined) return bounds;
@@ -142,8 +143,9 @@ function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
  */
 function makeConsistent(bounds: SimBounds): SimBounds {
   const { allBytes, namedBytes, sessionBytes, leastBytes } = bounds;
-  // With these values, the response to a failed condition does not fit. The call then waits until
-  // other clients have acknowledged their responses or are considered silent.
+  // With these values, the cache of responses has no space for the response to a failed condition.
+  // The call then waits until other clients have acknowledged their responses or are considered
+  // silent, so make both happen sooner.
   const waitsForCapacity =
     allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
   return {

@@ -17,7 +17,8 @@ export function drawRestartOptions(prng: Prng, scenario: Scenario): Scenario {
   const hasNames = programs !== undefined || operations.some(({ writeName }) => writeName);
   const restarts = Array.from({ length: variants }, () => ({
     sessionsMax: prng.pick([2, 4, 1_000]),
-    // The window never shrinks, because clients outlive the restart and rely on its original size.
+    // Never shrink `serialWindowMax`, because clients outlive the restart and rely on its original
+    // value.
     serialWindowMax: options.serialWindowMax * prng.pick([1, 2, 4]),
     checkpointBytes: options.checkpointBytes / prng.pick([1, 1, 2]),
     store: {

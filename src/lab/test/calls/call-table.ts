@@ -63,7 +63,7 @@ export function itemsOf(list: unknown): unknown[] | undefined {
 }
 
 /**
- * Returns the keys and ranges that a call names. An `undefined` item stands for the unknown keys of
+ * Returns the keys and ranges that a call names. An `undefined` item represents the unknown keys of
  * an iterator.
  */
 export function keysOf({ method, args }: Invocation): unknown[] {

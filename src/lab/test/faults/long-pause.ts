@@ -1,6 +1,6 @@
 /**
- * A random client pause in `simulate` that lasts longer than a few minutes of virtual time, so that
- * it outlasts a long TTL.
+ * A random client pause in `simulate` that lasts for minutes or more of virtual time, so that it
+ * outlasts a long TTL.
  *
  * An idle cluster simulates hours in a few steps, but other clients that keep polling would need
  * millions. If the pause uses many steps, the busy clients are therefore paused as well, and resume
@@ -54,7 +54,7 @@ export class LongPause {
     const leftMs = this.#untilMs - world.time.nowMs();
     if (leftMs <= aheadMs || this.#heals.length === 0) return false;
     this.#steps += 1;
-    // The store remembers an idempotency key for a limited time, which the pause must not exceed.
+    // End the pause early if it would outlast the store's retention of idempotency keys.
     const isForgotten = limits.hasOnce && this.#lengthMs > pauseWithOnceMsMax + aheadMs;
     if (isForgotten || this.#steps > stepsMax) {
       this.heal();

@@ -106,8 +106,8 @@ export class ManualNodeFaults {
       const undo = (): void => {
         this.#cluster.manuallyStoppedNodes.delete(id);
         node.resume();
-        // A random fault may have crashed the node earlier, and then not restarted it because the
-        // test held it.
+        // Start the node in case a random fault crashed it. Such a fault does not restart a node
+        // that the test has stopped.
         node.start();
       };
       this.#cluster.manuallyStoppedNodes.add(id);

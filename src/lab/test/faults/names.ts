@@ -60,11 +60,12 @@ export const faultNames: readonly FaultName[] = [
   ...etcdFaultNames,
 ];
 
-/** A name that stands for several faults. */
+/** A name that selects several faults. */
 export type FaultGroup = 'default' | 'all' | 'etcd';
 
 const groups: Readonly<Record<string, readonly FaultName[]>> = {
-  // A test with crashing clients cannot expect all work to be completed, so it has to ask for them.
+  // `client-crash` is opt-in, because a test with crashing clients cannot expect all work to
+  // finish.
   default: faultNames.filter((name) => name !== 'client-crash'),
   all: faultNames,
   etcd: etcdFaultNames,

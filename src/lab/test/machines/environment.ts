@@ -40,7 +40,7 @@ export class Environment implements SimulationContext {
    * window would loop once for each interval that the clock has jumped.
    */
   clockOffsetMs: number;
-  /** Whether the clock stands still instead of following the log. */
+  /** Whether the clock is frozen instead of following the timestamps in the log. */
   isClockStopped = false;
   readonly unhandled: Map<object, unknown> = new Map();
   readonly #inputs: Inputs;
@@ -73,7 +73,10 @@ export class Environment implements SimulationContext {
     for (const timer of [...this.#timers]) if (this.#timers.delete(timer)) tryOrUndefined(timer);
   }
 
-  /** Advances the clock as far as timers have advanced that of another instance. */
+  /**
+   * Advances this instance's clock to match another instance, whose timers may have moved its clock
+   * forward.
+   */
   catchUpWith(other: Environment): void {
     this.#latestLogTimeMs = other.#latestLogTimeMs;
   }

@@ -66,7 +66,8 @@ export function withComparableQueries(script: Script, maker: InstanceFactory): S
   let { queries } = script;
   for (const round of script.rounds) {
     for (const command of round) {
-      // Both instances get the same numbers in `apply`, so that a bug there removes no query.
+      // Give both instances the same random numbers in `apply`. Otherwise a bug there would make
+      // the queries differ, and they would be removed by mistake.
       draws = [];
       one.apply(command);
       repeated = draws;

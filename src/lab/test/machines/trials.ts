@@ -34,7 +34,10 @@ export interface Trial extends Diagnosis {
   readonly varies?: Input;
   /** Returns the initial offset of the subject's clock from the time in the log. */
   clockOffsetMs?(script: Script): number;
-  /** If present, an error thrown by the subject proves nothing, and this trial decides instead. */
+  /**
+   * The trial to run instead if the subject throws an error, which in this trial does not prove a
+   * bug.
+   */
   readonly ifSubjectThrows?: Trial;
   run(replay: Replay): void | Promise<void>;
 }
@@ -106,7 +109,8 @@ export const trials: readonly Trial[] = [
   { ...readsClock, clockOffsetMs: () => 0 },
   // These offsets put the subject after and before the deadlines, from 1970 to beyond 2030.
   shiftedBy(0),
-  // A metric such as `Date.now() - context.nowMs` may refuse a negative value.
+  // A metric such as `Date.now() - context.nowMs` may throw on a negative value, so there is a
+  // fallback.
   { ...shiftedBy(-57), ifSubjectThrows: { ...shiftedBy(-57), run: backdateLog } },
   // A metric with time buckets may loop once per second of this jump, so it must not be decades.
   shiftedBy(3),
@@ -197,8 +201,9 @@ function driftClock(replay: Replay): void {
 }
 
 /**
- * Gives all commands the time of the subject's clock, which is in the past. No deadline passes on
- * the subject, and yet neither clock is behind the log.
+ * A variant of the trial with a clock in the past, for state machines that throw if their clock is
+ * behind the log. It gives all commands the time of the subject's clock. No deadline then passes on
+ * the subject, and neither clock is behind the log.
  */
 function backdateLog(replay: Replay): void {
   const { script, subject, control } = replay;
@@ -355,8 +360,9 @@ function restoreOlderSnapshot(replay: Replay): void {
 }
 
 /**
- * Lets `restore` see the same time as the factory, because a query may report when the state was
- * loaded. `restart` needs no such help: its new instance has not seen a command yet.
+ * Freezes both clocks, so that `restore` sees the same time as `createStateMachine` did. A query
+ * may report when the state was loaded, which must not count as a difference. The `restart` trial
+ * does not need this, because its new instance has not applied a command yet.
  */
 function stopClocks({ control, subject }: Replay): void {
   control.environment.isClockStopped = true;

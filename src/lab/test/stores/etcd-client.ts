@@ -40,8 +40,8 @@ export function etcdEngineOptions(etcd: EtcdTarget): ClientSetup['engine'] {
 }
 
 /**
- * Removes the methods that only an embedded store has, and adds the etcd engine's stubs for the
- * methods of a `Cluster`.
+ * Removes the methods that only an embedded store has. As on etcd, cluster management methods are
+ * added as stubs that throw `RAFT_WRONG_SERVER`.
  */
 export function removeEmbeddedMethods(store: object): void {
   for (const name of ['machine', 'submit', 'query', 'readIndex'])

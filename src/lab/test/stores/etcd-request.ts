@@ -40,8 +40,8 @@ export interface RequestContext {
   readonly etcd: EtcdTarget;
   readonly space: KeySpace;
   /**
-   * The maximum number of operations per commit. If the store uses idempotency keys, this is lower
-   * than the server's limit, because recording such a key takes operations too.
+   * The maximum number of operations per commit. With `exactlyOnce`, this is one less than the
+   * server's limit, because recording the idempotency key takes an operation.
    */
   readonly operationsMax: number;
   readonly ranges: readonly GuardedRange[];

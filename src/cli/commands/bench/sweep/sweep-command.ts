@@ -4,8 +4,8 @@
  *
  * Flags that are given a list of values form a parameter sweep, in which each combination of values
  * is a "point". `flags.ts` expands the flags into points, and `Sweep`
- * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `SweepResult`, which
- * is printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
+ * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in a `SweepResult`, which is
+ * printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
  *
  * Invalid combinations are skipped and named. If the sweep fails or is interrupted, the runs that
  * finished are still reported.
@@ -48,9 +48,9 @@ interface Flags extends SweepFlags {
 }
 
 /**
- * Runs the sweep, writes its outputs and resolves to the exit code. `hints` are hints about
- * other benchmarks. They end the text output of a single point that has no emulated network, faults
- * or `--leader`.
+ * Runs the sweep, writes its outputs and resolves to the exit code. `hints` suggest other
+ * benchmarks. They are appended to the text output of a single point that has no emulated network,
+ * faults or `--leader`.
  */
 export async function runSweep(
   flags: Flags,

@@ -76,7 +76,8 @@ export function sharedConfigOf(outcome: SweepResult): Record<string, unknown> {
   for (const name of outcome.varied) config[name] = undefined;
   if (config['fault'] === undefined) config['announceCrashes'] = undefined;
   config['virtualTime'] ||= undefined;
-  // The defaults of these options depend on others.
+  // These options can differ between points without being varied, because their defaults depend on
+  // other options.
   for (const name of ['seconds', 'warmup'] as const) {
     const values = new Set(outcome.measured.map(({ point }) => point[name]));
     if (values.size > 1) config[name] = undefined;
