@@ -82,8 +82,8 @@ export interface ActorContext<Data = unknown> {
  * which handles incoming messages. Each call to `turn` runs to completion before any other code of
  * the actor runs.
  *
- * If `linkAttached`, `linkDetached`, `peerDown` or a `monitor` listener throws or rejects, the actor
- * terminates with that error.
+ * If `linkAttached`, `linkDetached`, `peerDown` or a `monitor` listener throws or rejects, the
+ * actor terminates with that error.
  */
 export interface Behavior {
   /**

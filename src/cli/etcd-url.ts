@@ -1,4 +1,6 @@
-/** Validates an etcd URL on the command line, so that the error names the flag that it came from. */
+/**
+ * Validates an etcd URL on the command line, so that the error names the flag that it came from.
+ */
 import { describe, optionError } from '../base/options/options.js';
 import { membersOfUrl } from '../etcd/options.js';
 

@@ -32,8 +32,8 @@ export function withoutMemoryName(options: ClusterOptions): ClusterOptions {
 }
 
 /**
- * Throws `RAFT_INVALID_OPTION` if `path`, which must be a directory, is `':memory:'`, is an etcd URL
- * or contains the segment `undefined`. The last two are accepted if such a directory exists.
+ * Throws `RAFT_INVALID_OPTION` if `path`, which must be a directory, is `':memory:'`, is an etcd
+ * URL or contains the segment `undefined`. The last two are accepted if such a directory exists.
  */
 export function checkDirectoryName(path: unknown): void {
   if (typeof path !== 'string') return;

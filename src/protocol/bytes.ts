@@ -85,8 +85,8 @@ export function ownBufferOf(range: ByteRange): Buffer {
 }
 
 /**
- * Returns a plain `Uint8Array` view of the same memory. balsa's own records hold their bytes in this
- * class, because the releases before data format 8 cannot read a stored `Buffer`.
+ * Returns a plain `Uint8Array` view of the same memory. balsa's own records hold their bytes in
+ * this class, because the releases before data format 8 cannot read a stored `Buffer`.
  */
 export function plainBytesOf(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);

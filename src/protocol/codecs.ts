@@ -24,17 +24,17 @@ export interface Codec {
   readonly encode: (value: Value, valueBytesMax?: number) => Uint8Array;
   /**
    * Decodes a value. Empty input, which only other programs write, decodes to `null` (or to an
-   * empty `Buffer` with `bytes`). Throws `RAFT_INVALID_OPTION` if the bytes were written with another
-   * codec, and `RAFT_VALUE_UNREADABLE` if they cannot be decoded for another reason.
+   * empty `Buffer` with `bytes`). Throws `RAFT_INVALID_OPTION` if the bytes were written with
+   * another codec, and `RAFT_VALUE_UNREADABLE` if they cannot be decoded for another reason.
    */
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
 /**
  * The name of a codec, which determines how a store serializes values. `balsa` supports plain data
- * and built-in types such as `Date`, `Map` and `Buffer`, in a format that only balsa can read. `json`
- * stores what `JSON.stringify` produces. `bytes` stores a `Uint8Array` unchanged, and returns a
- * `Buffer`.
+ * and built-in types such as `Date`, `Map` and `Buffer`, in a format that only balsa can read.
+ * `json` stores what `JSON.stringify` produces. `bytes` stores a `Uint8Array` unchanged, and
+ * returns a `Buffer`.
  */
 export type CodecName = 'balsa' | 'json' | 'bytes';
 

@@ -47,8 +47,8 @@ export interface Machine {
    * result. The version is recorded in the log as a string. If a node would have to replay commands
    * that were logged under another version, it fails with `RAFT_WRONG_MACHINE`. Without a new
    * version, changed code fails in the same way if its replay does not reproduce the acknowledged
-   * results and state. Closing the cluster saves a snapshot, so new code has commands to replay only
-   * after a crash. Default: none.
+   * results and state. Closing the cluster saves a snapshot, so new code has commands to replay
+   * only after a crash. Default: none.
    */
   readonly version?: string | number;
   /**

@@ -20,7 +20,9 @@ export function numberAt(bytes: Buffer, start: number, end: number): number | un
   return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
 }
 
-/** The first rules version (`state-machine/settings.ts`) in which an increment uses `exactSumAt`. */
+/**
+ * The first rules version (`state-machine/settings.ts`) in which an increment uses `exactSumAt`.
+ */
 export const exactSumRules = 8;
 
 /**
@@ -37,7 +39,8 @@ export function exactSum(number: number, by: number): number | undefined {
 
 /**
  * Like `exactSum`, for the number in a byte range. Also returns `undefined` if the bytes are not a
- * number, or are text with more digits than a JavaScript number preserves, such as a 64-bit counter.
+ * number, or are text with more digits than a JavaScript number preserves, such as a 64-bit
+ * counter.
  */
 export function exactSumAt(
   bytes: Buffer,

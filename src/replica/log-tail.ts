@@ -53,8 +53,8 @@ export function tailOf(log: StoredLog, entriesMax: number): LogTail {
 }
 
 /**
- * Returns the first entry after `afterIndex` that contains a client's batch. A batch that was resent
- * may be in several entries, and only the first one is applied.
+ * Returns the first entry after `afterIndex` that contains a client's batch. A batch that was
+ * resent may be in several entries, and only the first one is applied.
  */
 export function entryOfBatch(
   log: StoredLog,

@@ -10,8 +10,8 @@
  *                          ^
  *
  * The wait delays B, and speeds up A by the rest of a sync. The leader therefore estimates how long
- * commits take, and waits only if it expects the acknowledgement in less than half a sync. Giving up
- * would waste the time already spent, so it then waits for up to a whole sync.
+ * commits take, and waits only if it expects the acknowledgement in less than half a sync. Giving
+ * up would waste the time already spent, so it then waits for up to a whole sync.
  *
  * The decision depends on real time, so `Timekeeper` asks for it and passes it to `Replica.flush`,
  * and input logs record it. It affects only when a write enters the log, never when it commits.
@@ -20,7 +20,9 @@ import type { Raft } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { Proposals } from './proposals.js';
 
-/** Writes are never held after a shorter sync, because timers cannot end so short a wait in time. */
+/**
+ * Writes are never held after a shorter sync, because timers cannot end so short a wait in time.
+ */
 const slowSyncMs = 2;
 /** A hold begins if the acknowledgement is expected within this fraction of a sync. */
 const worthwhileFraction = 0.45;
@@ -53,7 +55,9 @@ export class WriteHold {
   readonly #parts: HoldParts;
   /** For each slow sync of uncommitted entries: its last index, and when they were sent. */
   readonly #uncommitted: { readonly index: number; readonly sentMs: number }[] = [];
-  /** The estimated time from sending an entry until a majority of idle nodes has acknowledged it. */
+  /**
+   * The estimated time from sending an entry until a majority of idle nodes has acknowledged it.
+   */
   #commitMs = 0;
   /** For each of the latest commits, how long it is known to have taken at least. */
   readonly #leastCommitMs: number[] = [];

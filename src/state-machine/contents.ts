@@ -83,7 +83,9 @@ export class Contents {
     return Math.max(quota.bytesMin, quota.bytesMax - keyOverheadOf(quota.keyBytes, this.records));
   }
 
-  /** Whether the keys can grow by this many bytes. Unlike `bytesMax`, it allocates no heap number. */
+  /**
+   * Whether the keys can grow by this many bytes. Unlike `bytesMax`, it allocates no heap number.
+   */
   hasSpaceFor(bytes: number): boolean {
     const wanted = this.records.countedBytes + bytes;
     return wanted <= this.bytesMax && wanted <= stateBytesMax;

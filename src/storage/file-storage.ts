@@ -311,7 +311,8 @@ class FileStorage implements Storage {
       const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
       const mayUseSpace = !(isSaving && this.disk.isScarce);
       if (this.disk.maintain({ mayUseSpace })) this.#hasGarbage = true;
-      // Obsolete files are removed only during a sync, and an idle node has no other reason for one.
+      // Obsolete files are removed only during a sync, and an idle node has no other reason for
+      // one.
       const canFreeSpace = this.#hasGarbage && this.log.snapshotIndex > 0;
       if (canFreeSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
       return this.#wal.maintain({ mayUseSpace }) || (isInterval && !this.#wal.isDurable);

@@ -65,8 +65,8 @@ export interface Range {
   readonly default?: number;
   readonly defaultInWords?: string;
   /**
-   * The reason for the range if it is not obvious, appended to the error message: 'a smaller cluster
-   * cannot survive the loss of its leader'.
+   * The reason for the range if it is not obvious, appended to the error message: 'a smaller
+   * cluster cannot survive the loss of its leader'.
    */
   readonly why?: string;
 }
@@ -283,7 +283,9 @@ export function protective<T>(option: Option<T>, advice: string): Option<T> {
   return { ...option, rejectsNull: true, undefinedAdvice: advice };
 }
 
-/** Creates the `RAFT_INVALID_OPTION` error for an option or argument that must not be `undefined`. */
+/**
+ * Creates the `RAFT_INVALID_OPTION` error for an option or argument that must not be `undefined`.
+ */
 export function undefinedValue(name: string, advice: string): RaftError {
   return optionError(name, `'${name}' is undefined. ${advice}`);
 }

@@ -15,8 +15,8 @@ export class MicrotaskDelay {
   }
 
   /**
-   * Code that awaits the result resumes after every chain of `microtasks` microtasks that is already
-   * queued, or that the current microtask goes on to queue.
+   * Code that awaits the result resumes after every chain of `microtasks` microtasks that is
+   * already queued, or that the current microtask goes on to queue.
    */
   wait(): Promise<void> {
     this.#joinable ??= this.#loop();

@@ -1,7 +1,7 @@
 /**
- * The format of `docs/internals/mutation-tests.json`, in which `npm run mutation` records the results of
- * balsa's mutation tests. Both `docs/internals/mutation-tests.md` and a chapter of `balsa report` are
- * generated from that file.
+ * The format of `docs/internals/mutation-tests.json`, in which `npm run mutation` records the
+ * results of balsa's mutation tests. Both `docs/internals/mutation-tests.md` and a chapter of
+ * `balsa report` are generated from that file.
  *
  * A mutation test injects a known bug into a copy of balsa (a mutant) and checks that the simulator
  * catches it, either in a random run generated from a seed (swarm testing) or in a fixed scenario

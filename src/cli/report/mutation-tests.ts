@@ -4,8 +4,8 @@
  * then runs the same simulator on the unmodified version.
  *
  * The mutation tests take several minutes and patch compiled sources that an installed package does
- * not include. The chapter therefore shows the score recorded in `docs/internals/mutation-tests.json`, which
- * also lists the commits, rather than running them.
+ * not include. The chapter therefore shows the score recorded in
+ * `docs/internals/mutation-tests.json`, which also lists the commits, rather than running them.
  */
 import { availableParallelism } from 'node:os';
 import { count } from '../../base/format/figures.js';

@@ -49,7 +49,9 @@ function problemOf(directories: readonly string[]): string | undefined {
   return undefined;
 }
 
-/** Resolves symbolic links, because deleting a link leaves its target alone. `path` need not exist. */
+/**
+ * Resolves symbolic links, because deleting a link leaves its target alone. `path` need not exist.
+ */
 function realPathOf(path: string): string {
   if (existsSync(path) || dirname(path) === path) return realpathSync(path);
   return join(realPathOf(dirname(path)), basename(path));

@@ -19,8 +19,8 @@ import { type Operation, pairEvents } from './operation.js';
  * EDN, JSON or log form. The encoding can be UTF-8, or UTF-16 with a byte order mark.
  *
  * Rejects with `RAFT_INVALID_HISTORY` if the history is malformed or has a field that the checker
- * does not know, with `RAFT_INVALID_OPTION` if `chunks` does not yield bytes, or with any error that
- * `chunks` throws.
+ * does not know, with `RAFT_INVALID_OPTION` if `chunks` does not yield bytes, or with any error
+ * that `chunks` throws.
  *
  * @example
  * const operations = await readHistory(createReadStream('history.jsonl'));

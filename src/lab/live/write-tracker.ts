@@ -17,7 +17,9 @@ const pollEveryMs = 100;
 /** A leader that does not respond in this time, perhaps because it is paused, is asked again. */
 const reportTimeoutMs = 1_000;
 
-/** The methods that write, each with the position of its options among the arguments after the key. */
+/**
+ * The methods that write, each with the position of its options among the arguments after the key.
+ */
 const writeMethods: ReadonlyMap<unknown, number> = new Map([
   ['set', 1],
   ['delete', 0],

@@ -6,7 +6,9 @@ import { majorityOf } from '../../raft/quorum.js';
 import type { NodeEvent } from './recording.js';
 import type { Scene } from './scene.js';
 
-/** Returns the nodes that have voted for this one in its term, or `undefined` for a non-candidate. */
+/**
+ * Returns the nodes that have voted for this one in its term, or `undefined` for a non-candidate.
+ */
 export function votesFor(node: NodeEvent, nodes: Scene['nodes']): readonly string[] | undefined {
   if (node.role !== 'candidate' || node.state !== 'running') return undefined;
   return [...nodes.values()]

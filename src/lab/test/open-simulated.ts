@@ -1,7 +1,7 @@
 /**
  * Creates the store that `openStore`, `createCluster` and `connect` return when application code
- * calls them inside `simulate`. The arguments select a simulated cluster as they would select a real
- * one (`stores/locations.ts`), so the application runs unchanged.
+ * calls them inside `simulate`. The arguments select a simulated cluster as they would select a
+ * real one (`stores/locations.ts`), so the application runs unchanged.
  */
 
 import { resolve } from 'node:path';

@@ -191,7 +191,9 @@ function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void 
   throw errorWithoutFaults(text, seeds);
 }
 
-/** Throws if faults were enabled and none of them reached a store call, because nothing was tested. */
+/**
+ * Throws if faults were enabled and none of them reached a store call, because nothing was tested.
+ */
 function assertReached({ faults: enabled }: SimulationSetup, report: SimulationReport): void {
   const { calls, unreached } = report.coverage;
   if (enabled.length === 0 || unreached.length < calls.length) return;

@@ -1,6 +1,7 @@
 /**
  * Builds the `RAFT_SIMULATION_FAILED` error with which `simulate` rejects. Its message names the
- * failed seed, what the test threw and where, the calls and faults that led there, and how to reproduce the run.
+ * failed seed, what the test threw and where, the calls and faults that led there, and how to
+ * reproduce the run.
  *
  * Test runners differ in which parts of an error they show, so this file also contains workarounds
  * for ava and Vitest.

@@ -242,7 +242,9 @@ export class TestBed implements ThreadHost, StoreCluster {
     return [this.test, ...this.named.values()];
   }
 
-  /** The recorded calls, followed by the pending ones with the outcome `info`, which means unknown. */
+  /**
+   * The recorded calls, followed by the pending ones with the outcome `info`, which means unknown.
+   */
   get callsSoFar(): EndedCall[] {
     const ending = { at: this.test.nowMs(), outcomeText: ': no answer', outcome: 'info' } as const;
     const open = this.threads.flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls]);

@@ -5,9 +5,9 @@
 import { TextDecoder } from 'node:util';
 
 /**
- * Returns the decoder for a file whose first bytes are `start`, which must not be empty. The decoder
- * throws on invalid bytes, because a replacement character (U+FFFD) would make different values
- * compare equal.
+ * Returns the decoder for a file whose first bytes are `start`, which must not be empty. The
+ * decoder throws on invalid bytes, because a replacement character (U+FFFD) would make different
+ * values compare equal.
  */
 export function decoderFor(start: Uint8Array): TextDecoder {
   // The first chunk may contain only one byte of the mark. That is enough, because neither byte

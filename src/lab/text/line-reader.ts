@@ -3,8 +3,8 @@
  * configuration files, into lines. The testing tools and the command line read all such files
  * through `LineReader`, `decodeText` or `linesOf`.
  *
- * Lines may end in LF, CRLF or CR, and `file-decoder.ts` determines the encoding. The other files in
- * this directory help to parse the lines and to explain mistakes in them.
+ * Lines may end in LF, CRLF or CR, and `file-decoder.ts` determines the encoding. The other files
+ * in this directory help to parse the lines and to explain mistakes in them.
  */
 import type { TextDecoder } from 'node:util';
 import { decoderFor } from './file-decoder.js';
@@ -31,7 +31,9 @@ const pieceBytes = 64 * 1024;
 
 const advice = 'Save the file as UTF-8.';
 
-/** Calls `onLine` for each line of a stream of bytes. Feed it chunks with `add`, then call `end`. */
+/**
+ * Calls `onLine` for each line of a stream of bytes. Feed it chunks with `add`, then call `end`.
+ */
 export class LineReader {
   readonly #onLine: (text: string, line: number) => void;
   #decoder: TextDecoder | undefined;

@@ -20,7 +20,9 @@ import { nestedTooDeeply, parseTagged } from './tagged-values.js';
 import { jsonOfValue } from './value-json.js';
 
 export interface ParseOptions {
-  /** The store's codec. The `json` codec has no type tags, so `$balsa` is a plain property there. */
+  /**
+   * The store's codec. The `json` codec has no type tags, so `$balsa` is a plain property there.
+   */
   readonly codec: CodecName;
   /**
    * How the user can store the input as a string instead, such as "add --text". Used in errors.

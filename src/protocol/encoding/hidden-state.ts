@@ -45,7 +45,9 @@ const builtInPrototypes: readonly object[] = [
   Error,
 ].map(({ prototype }) => prototype);
 
-/** Base classes that Node.js implements in JavaScript, and whose internals are not the user's data. */
+/**
+ * Base classes that Node.js implements in JavaScript, and whose internals are not the user's data.
+ */
 const platformBases: readonly unknown[] = ['DOMException', 'EventEmitter', 'EventTarget'];
 
 /**

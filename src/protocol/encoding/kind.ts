@@ -26,7 +26,9 @@ export type ObjectKind =
 
 const tagOf = Object.prototype.toString;
 
-/** Returns the prototype of an object. Throws a `TypeError` for a proxy, without running its traps. */
+/**
+ * Returns the prototype of an object. Throws a `TypeError` for a proxy, without running its traps.
+ */
 export function prototypeOf(value: object): object | null {
   if (types.isProxy(value)) throw new TypeError('a Proxy cannot be copied');
   return Object.getPrototypeOf(value);

@@ -103,7 +103,9 @@ function writeObject(out: ByteWriter, value: object, walk: Walk, level: number):
   }
 }
 
-/** Whether this is a plain object, array or date that no rule rejects. It saves the slower checks. */
+/**
+ * Whether this is a plain object, array or date that no rule rejects. It saves the slower checks.
+ */
 function isOrdinary(value: object, kind: ObjectKind, prototype: object | null): boolean {
   const { toJSON } = value as { toJSON?: unknown };
   if (prototype === Date.prototype) return toJSON === Date.prototype.toJSON && !hasKey(value);

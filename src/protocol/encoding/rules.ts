@@ -44,7 +44,9 @@ export const format7Rules: EncodingRules = { check: () => undefined, isFormat8: 
  */
 export const fingerprintRules: EncodingRules = { check: rejectHiddenState, isFormat8: false };
 
-/** Returns the rules for a value that the nodes produce while they apply an entry of this format. */
+/**
+ * Returns the rules for a value that the nodes produce while they apply an entry of this format.
+ */
 export function rulesOfFormat(format: number): EncodingRules {
   return format >= userRulesFormat ? userRules : format7Rules;
 }

@@ -4,9 +4,9 @@
  * references.
  *
  * It preserves what a structured clone preserves, and also the name and fields of an error. Unlike
- * in a structured clone, a typed array or DataView is stored with only its own bytes, never with the
- * rest of an underlying buffer such as a pool. Two views of one buffer therefore no longer share it
- * after decoding.
+ * in a structured clone, a typed array or DataView is stored with only its own bytes, never with
+ * the rest of an underlying buffer such as a pool. Two views of one buffer therefore no longer
+ * share it after decoding.
  */
 
 import * as types from 'node:util/types';
@@ -186,7 +186,8 @@ const plainKinds: readonly ObjectKind[] = ['object', 'array', 'date', 'view'];
 
 /**
  * Returns the names of the enumerable properties of an error that hold data. Libraries also attach
- * functions, sockets and responses to their errors, which must not keep the error from being stored.
+ * functions, sockets and responses to their errors, which must not keep the error from being
+ * stored.
  */
 export function dataFieldsOf(error: Error, bytesMax: number): string[] {
   return Object.keys(error).filter((key) => {

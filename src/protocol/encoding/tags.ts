@@ -76,7 +76,9 @@ export function markBuffers(out: ByteWriter): void {
   out.bytes.set(prefix);
 }
 
-/** Reads the start of a value, tells `source` which byte arrays are Buffers, and returns tag 1 to 8. */
+/**
+ * Reads the start of a value, tells `source` which byte arrays are Buffers, and returns tag 1 to 8.
+ */
 export function readTag(source: ByteReader): number {
   const tag = source.uint8();
   if (!isBufferTag(tag)) return tag;

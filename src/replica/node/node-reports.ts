@@ -1,7 +1,7 @@
 /**
  * Builds the diagnostic reports that operator tools request from a node: resource usage, write
- * latency, key prefixes, keys, locks, election status and the entry of a write. Reports are plain JSON and never change
- * the store.
+ * latency, key prefixes, keys, locks, election status and the entry of a write. Reports are plain
+ * JSON and never change the store.
  */
 
 import { systemClock } from '../../base/time/clock.js';
@@ -49,7 +49,10 @@ export interface ReportQuery {
   readonly from?: string;
   /** A longer prefix whose keys `prefixes` groups one level further down, and `keys` leaves out. */
   readonly deeper?: string;
-  /** With `firstSerial`, identifies the batch that `write` looks for in the entries after `afterIndex`. */
+  /**
+   * With `firstSerial`, identifies the batch that `write` looks for in the entries after
+   * `afterIndex`.
+   */
   readonly clientId?: number;
   readonly firstSerial?: number;
   readonly afterIndex?: number;

@@ -3,8 +3,8 @@
  * responses to a client's writes so that retries are not applied twice (dissertation §6.3).
  *
  * A session is either named, and can then be resumed by its name, or anonymous. An anonymous
- * session can have an owner, the client thread with whose exit it is removed. In a log that 0.6.0 or
- * 0.7.0 wrote, the command may also set the owner of a session that is already open.
+ * session can have an owner, the client thread with whose exit it is removed. In a log that 0.6.0
+ * or 0.7.0 wrote, the command may also set the owner of a session that is already open.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';

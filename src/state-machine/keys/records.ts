@@ -50,7 +50,9 @@ import {
 /** The revision of an empty store. The first write creates the next one. */
 export const firstRevision = 1;
 
-/** Stores the versions of the keys, and keeps the history, counters and leases in step with them. */
+/**
+ * Stores the versions of the keys, and keeps the history, counters and leases in step with them.
+ */
 export class Records extends KeyIndex {
   readonly history: History;
   readonly leased: LeasedKeys;

@@ -3,7 +3,8 @@
  * equal exactly if the elements are. See `edn.ts` for the representation.
  *
  * Jepsen writes its histories with Clojure's printer, so a few of Clojure's extensions are accepted
- * too: ratios, hexadecimal integers, `##Inf`, names with several slashes, and `@` or `|` in keywords.
+ * too: ratios, hexadecimal integers, `##Inf`, names with several slashes, and `@` or `|` in
+ * keywords.
  */
 import { lookalikeIn } from '../../text/typography.js';
 import { formatValue } from '../event.js';

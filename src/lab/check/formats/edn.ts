@@ -1,7 +1,7 @@
 /**
- * Parses EDN, Clojure's data notation (https://github.com/edn-format/edn), into JSON values, so that
- * the linearizability checker can read Jepsen's histories. Two results are equal as JSON exactly if
- * the elements are equal in EDN:
+ * Parses EDN, Clojure's data notation (https://github.com/edn-format/edn), into JSON values, so
+ * that the linearizability checker can read Jepsen's histories. Two results are equal as JSON
+ * exactly if the elements are equal in EDN:
  *
  *     :a                ":a"                    (1 2) or [1 2]    [1, 2]
  *     "a"               "a"                     {:a 1, "a" 2}     {"a": 1, "\"a\"": 2}

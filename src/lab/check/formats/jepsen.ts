@@ -91,8 +91,8 @@ export function eventsOfJepsen(entries: readonly JepsenEntry[]): NumberedEvent[]
   return entries.map((entry) => {
     const { process, type, f, error, line } = entry;
     const invoked = type === 'invoke' ? undefined : open.get(process);
-    // A completion that is not `ok` has no result, and often carries an error in place of the value.
-    // An `ok` write or cas usually repeats its argument, which `pairEvents` then compares.
+    // A completion that is not `ok` has no result, and often carries an error in place of the
+    // value. An `ok` write or cas usually repeats its argument, which `pairEvents` then compares.
     const hasValue = type === 'invoke' || (type === 'ok' && (f === 'read' || entry.value !== null));
     const [named, value] = hasTuples && hasValue ? tupleOf(entry) : [entry.key, entry.value];
     const key = named === undefined ? (invoked?.key ?? onlyKey) : keyOf(named);

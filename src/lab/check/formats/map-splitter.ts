@@ -3,9 +3,9 @@
  * the linearizability checker. Input arrives line by line, but a map may span lines or share a line
  * with others. The maps may be wrapped in a list and separated by commas.
  *
- * `MapSplitter` only tracks brackets, strings and comments. It passes the text and first line number
- * of each complete map to a callback, which parses it. An element that follows EDN's `#_` goes to
- * another callback, because it must be valid even though it is discarded.
+ * `MapSplitter` only tracks brackets, strings and comments. It passes the text and first line
+ * number of each complete map to a callback, which parses it. An element that follows EDN's `#_`
+ * goes to another callback, because it must be valid even though it is discarded.
  */
 
 import { skipAll } from '../../text/scanning.js';

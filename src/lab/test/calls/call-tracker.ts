@@ -294,7 +294,9 @@ export class CallTracker {
   }
 }
 
-/** Returns a transaction's callback that also calls `action` when its first attempt has finished. */
+/**
+ * Returns a transaction's callback that also calls `action` when its first attempt has finished.
+ */
 function followedBy(callback: unknown, action: () => void): unknown {
   if (typeof callback !== 'function') return callback;
   let isDue = true;

@@ -29,7 +29,9 @@ export interface CallTraits {
   writes: boolean;
   /** Whether applying the call twice is the same as applying it once. */
   readonly isIdempotent: boolean;
-  /** Whether the store retries the call through faults, so that the application sees only a delay. */
+  /**
+   * Whether the store retries the call through faults, so that the application sees only a delay.
+   */
   readonly isRetried: boolean;
   /**
    * The possible outcomes of the write if its etcd connection breaks. Empty if `connection-loss`

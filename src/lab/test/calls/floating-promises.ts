@@ -40,7 +40,9 @@ const directPrototype: object = Object.create(Promise.prototype, {
   },
 });
 
-/** Marks the promise of an operation, and those that `then` derives from it with no error handler. */
+/**
+ * Marks the promise of an operation, and those that `then` derives from it with no error handler.
+ */
 export function markDirect<T>(promise: Promise<T>): Promise<T> {
   return Object.setPrototypeOf(promise, directPrototype);
 }

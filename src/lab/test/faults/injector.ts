@@ -28,7 +28,9 @@ import type { Attempt } from './outcomes.js';
 const skewsMs = [600_000, 40_000, 2_000, 50].flatMap((ms) => [ms, -ms]);
 /** The possible durations of a fault that lasts for a `random` time, unless it is a long one. */
 const briefMs = [400, 20, 100, 1_500];
-/** The possible delays of a slow call, or of a write that takes effect after its call has failed. */
+/**
+ * The possible delays of a slow call, or of a write that takes effect after its call has failed.
+ */
 const lateMs = [400, 2, 10, 10, 50, 1_500];
 /** The possible durations for which a `compaction` fault pauses or cuts off a reader. */
 const awayMs = [4_000, 100, 400, 1_500];
@@ -128,8 +130,8 @@ export class Injector {
       case 'lease-end':
         return void clients.endLeases(thread);
       case 'client-crash':
-        // The client's code is on the stack and has callbacks pending. Stop it from sending now, and
-        // report the crash once those have run, so that they do not overlap with a restart.
+        // The client's code is on the stack and has callbacks pending. Stop it from sending now,
+        // and report the crash once those have run, so that they do not overlap with a restart.
         thread.halt();
         return void this.#bed.world.time.setTimer(0, () => clients.crash(thread));
       case 'compaction':

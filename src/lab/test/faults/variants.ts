@@ -37,7 +37,8 @@ export interface Variant {
   /**
    * When the fault begins: `before` the call sends anything, just before it sends its `write`,
    * `during` its round trip, `after` the result has arrived but before the application sees it, or
-   * `between` this call and the next. A write may follow the call's reads, or the opening of a session.
+   * `between` this call and the next. A write may follow the call's reads, or the opening of a
+   * session.
    */
   readonly at: 'before' | 'write' | 'during' | 'after' | 'between';
   /**

@@ -10,7 +10,9 @@
 /** An input that can differ between two nodes, or between two starts of the same node. */
 export type ThreadInput = 'clock' | 'random' | 'process' | 'locale' | 'zone';
 
-/** Puts the varied clock after every date that has a four-digit year, and at another time of day. */
+/**
+ * Puts the varied clock after every date that has a four-digit year, and at another time of day.
+ */
 const clockOffsetMs = Date.UTC(10_000, 5, 20, 21, 37, 11, 389) - Date.UTC(2027, 0, 15, 8);
 
 /** The code that replaces the clocks. Time is frozen at `clockMs`. */
@@ -107,8 +109,8 @@ const locale = `
   for (const name of dateTexts) localize(Date.prototype, name, 0, 'ar-EG');`;
 
 /**
- * The usual time zone is west of UTC and has daylight saving time. The varied one is east of UTC, by
- * a fractional number of hours. A "wall" time is a date whose UTC fields are the local ones.
+ * The usual time zone is west of UTC and has daylight saving time. The varied one is east of UTC,
+ * by a fractional number of hours. A "wall" time is a date whose UTC fields are the local ones.
  */
 const zone = String.raw`
   const [RealDate, RealFormat, dates] = [Date, Intl.DateTimeFormat, Date.prototype];

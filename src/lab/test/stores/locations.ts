@@ -34,15 +34,19 @@ export interface Opening extends EmbeddedRequest {
   readonly connections: (() => void)[];
 }
 
-/** A store is lasting if it has a location: a directory, an etcd, or a name that `connect` gives. */
+/**
+ * A store is lasting if it has a location: a directory, an etcd, or a name that `connect` gives.
+ */
 type StoreKind = 'lasting' | 'memory';
 
 export class Locations {
-  /** Whether the main cluster is kept for a directory or etcd, because the program will open one. */
+  /**
+   * Whether the main cluster is kept for a directory or etcd, because the program will open one.
+   */
   isMainReserved = false;
   /**
-   * Set when the program opens a directory or etcd after a store in memory got the main cluster. The
-   * run must then stop, and be repeated with `isMainReserved`.
+   * Set when the program opens a directory or etcd after a store in memory got the main cluster.
+   * The run must then stop, and be repeated with `isMainReserved`.
    */
   isMainMisplaced = false;
   readonly #main: StoreCluster;

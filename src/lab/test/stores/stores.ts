@@ -3,8 +3,8 @@
  * simulated cluster, so it shares no keys, revisions, locks or state machines.
  *
  * The _main_ cluster exists from the start. `sim.cluster` and the store that `sim.run` passes use
- * it, and random node faults affect only it. Further clusters are created when the application opens
- * them (`locations.ts`), and run on the main cluster's event loop.
+ * it, and random node faults affect only it. Further clusters are created when the application
+ * opens them (`locations.ts`), and run on the main cluster's event loop.
  */
 import { RaftError } from '../../../base/errors.js';
 import { batchField } from '../../../protocol/command.js';
