@@ -58,7 +58,7 @@ export abstract class Installer {
    * partitions is in 'drop' mode, and held otherwise.
    *
    * Releasing a 'hold' partition releases every frame that any partition holds on its links, even
-   * if another partition still cuts the link (chistributed 6.2). Throws `RAFT_UNKNOWN_NODE`, or
+   * if another partition still cuts the link, as in chistributed. Throws `RAFT_UNKNOWN_NODE`, or
    * `RAFT_INVALID_OPTION` for a link from an endpoint to itself.
    */
   partition(links: readonly Link[], options: PartitionOptions = {}): Installed {

@@ -27,7 +27,7 @@ test('a hold rule keeps matching frames until it is released, and then delivers 
   t.deepEqual(arrived(network, 100), [1, 3]);
 });
 
-test('held frames are listed oldest first, with sender, receiver and kind (chistributed 4, show_queue)', (t) => {
+test('held frames are listed oldest first, with sender, receiver and kind, as in chistributed', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, ['n2']), hold);
   network.install({ effect: { kind: 'hold' }, kinds: ['pre-vote'] });
@@ -46,7 +46,7 @@ test('held frames are listed oldest first, with sender, receiver and kind (chist
   ]);
 });
 
-test('releasing a partition with deliver: true delivers its held frames in order (chistributed 6.2)', (t) => {
+test('releasing a partition with deliver: true delivers its held frames in order, as in chistributed', (t) => {
   const network = createNetwork();
   const partition = network.partition(isolate(nodes, ['n2']), hold);
 
@@ -61,7 +61,7 @@ test('releasing a partition with deliver: true delivers its held frames in order
   t.false(partition.isInstalled);
 });
 
-test('releasing a partition with deliver: false drops its held frames (chistributed 6.2)', (t) => {
+test('releasing a partition with deliver: false drops its held frames, as in chistributed', (t) => {
   const network = createNetwork();
   const partition = network.partition(isolate(nodes, ['n2']), hold);
   submitAll(network, [1, 3]);
@@ -73,7 +73,7 @@ test('releasing a partition with deliver: false drops its held frames (chistribu
   t.like(network.totals(), { held: 3, dropped: 3, droppedBy: { discard: 3 } });
 });
 
-test('a frame that two partitions block is delivered when the first of them is released (chistributed 6.2)', (t) => {
+test('a frame that two partitions block is delivered when the first of them is released, as in chistributed', (t) => {
   const network = createNetwork();
   const first = network.partition(isolate(nodes, ['n1']), hold);
   const second = network.partition(isolate(nodes, ['n2']), hold);
@@ -91,7 +91,7 @@ test('a frame that two partitions block is delivered when the first of them is r
   t.deepEqual(arrived(network, 1), [3, 4]);
 });
 
-test('releasing a partition also affects frames on its links that an earlier partition was holding (chistributed 6.2)', (t) => {
+test('releasing a partition also affects frames on its links that an earlier partition was holding, as in chistributed', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, ['n1']), hold);
   submitAll(network, [1, 1]);
@@ -103,7 +103,7 @@ test('releasing a partition also affects frames on its links that an earlier par
   t.is(network.totals().droppedBy.discard, 1);
 });
 
-test('clients can communicate across a partition of nodes (chistributed 0, point 2)', (t) => {
+test('clients can communicate across a partition of nodes, as in chistributed', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, ['n1']), hold);
 
@@ -123,7 +123,7 @@ test('a partition that names a client cuts only the listed links of that client'
   t.deepEqual(arrived(network, 0), [2]);
 });
 
-test('a frame from a node to itself is delivered despite any partition or rule (chistributed 6.2)', (t) => {
+test('a frame from a node to itself is delivered despite any partition or rule, as in chistributed', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, nodes));
   network.install({ effect: { kind: 'drop' }, between: 'everyone' });

@@ -60,7 +60,7 @@ test('a node in no group keeps its links, and a node in two groups is cut off fr
   );
 });
 
-test('a partition with an empty side cuts no link (chistributed 4, create_partition)', (t) => {
+test('a partition with an empty side cuts no link, as in chistributed', (t) => {
   t.deepEqual(symmetric([['n1'], []]), []);
 });
 

@@ -35,7 +35,7 @@ const refused: readonly (readonly [args: string, says: string])[] = [
 ];
 
 for (const [args, says] of refused) {
-  test(`balsa-chistributed ${args} prints the usage and one error, and exits with status 2 (§1)`, async (t) => {
+  test(`balsa-chistributed ${args} prints the usage and one error, and exits with status 2`, async (t) => {
     const ended = await inProcess(runChistributed, args.split(' '));
 
     t.deepEqual(ended, {
@@ -46,7 +46,7 @@ for (const [args, says] of refused) {
   });
 }
 
-test('--version prints the version of the emulated chistributed (§1)', async (t) => {
+test('--version prints the version of the emulated chistributed', async (t) => {
   const expected = { exitCode: 0, stdout: 'chistributed, version 0.2.0\n', stderr: '' };
 
   t.deepEqual(await inProcess(runChistributed, ['--version']), expected);
@@ -88,7 +88,7 @@ const configurations: readonly (readonly [name: string, content: string, says: s
 ];
 
 for (const [name, content, says] of configurations) {
-  test(`a configuration ${name} gives one line on standard output and status 255 (§1)`, async (t) => {
+  test(`a configuration ${name} gives one line on standard output and status 255`, async (t) => {
     await using folder = await temporaryFolder();
     await folder.write('chistributed.conf', content);
 
@@ -105,7 +105,7 @@ for (const [name, content, says] of configurations) {
 }
 
 soak(
-  'a missing configuration file or a malformed -c parameter is an error with status 255 (§1)',
+  'a missing configuration file or a malformed -c parameter is an error with status 255',
   async (t) => {
     await using folder = await temporaryFolder();
     const { path: cwd } = folder;
@@ -136,7 +136,7 @@ soak(
 );
 
 test.serial(
-  'the script runs first, then standard input, and EOF prints an empty line (§0, §3) @slow',
+  'the script runs first, then standard input, and EOF prints an empty line @slow',
   async (t) => {
     await using folder = await temporaryFolder();
     await folder.write('chistributed.conf', 'node-executable: none\nnodes: b a\n');
@@ -159,34 +159,31 @@ test.serial(
   },
 );
 
-soak(
-  'a script that cannot be run is reported, and standard input is still read (§4)',
-  async (t) => {
-    await using folder = await temporaryFolder();
-    await folder.write('chistributed.conf', 'nodes: a\n');
-    await mkdir(join(folder.path, 'folder.chi'));
-    await folder.write('empty.chi', '');
-    await folder.write('binary.chi', new Uint8Array([0, 1, 2, 255]));
-    const options = { cwd: folder.path, input: 'show_queue\nquit\nshow_queue\n' };
+soak('a script that cannot be run is reported, and standard input is still read', async (t) => {
+  await using folder = await temporaryFolder();
+  await folder.write('chistributed.conf', 'nodes: a\n');
+  await mkdir(join(folder.path, 'folder.chi'));
+  await folder.write('empty.chi', '');
+  await folder.write('binary.chi', new Uint8Array([0, 1, 2, 255]));
+  const options = { cwd: folder.path, input: 'show_queue\nquit\nshow_queue\n' };
 
-    for (const [script, says] of [
-      ['missing.chi', 'does not exist or is not a file'],
-      ['folder.chi', 'does not exist or is not a file'],
-      ['empty.chi', 'is empty'],
-      [
-        'binary.chi',
-        'cannot be read: Line 1 or a later line is not valid UTF-8. The file may be binary or ' +
-          'in a code page such as Windows-1252. Save the file as UTF-8.',
-      ],
-    ]) {
-      const ended = await tool(['--run', `${script}`], options);
+  for (const [script, says] of [
+    ['missing.chi', 'does not exist or is not a file'],
+    ['folder.chi', 'does not exist or is not a file'],
+    ['empty.chi', 'is empty'],
+    [
+      'binary.chi',
+      'cannot be read: Line 1 or a later line is not valid UTF-8. The file may be binary or ' +
+        'in a code page such as Windows-1252. Save the file as UTF-8.',
+    ],
+  ]) {
+    const ended = await tool(['--run', `${script}`], options);
 
-      t.is(ended.stdout, 'No messages in message queue.\n', script);
-      t.is(ended.stderr, `ERROR: ${folder.path}/${script} ${says}\n`);
-      t.is(ended.exitCode, 0);
-    }
-  },
-);
+    t.is(ended.stdout, 'No messages in message queue.\n', script);
+    t.is(ended.stderr, `ERROR: ${folder.path}/${script} ${says}\n`);
+    t.is(ended.exitCode, 0);
+  }
+});
 
 soak(
   'two concurrent runs with the same port options both succeed, because no port is bound',
@@ -255,62 +252,56 @@ soak(
   },
 );
 
-soak(
-  'messages that a failed node misses are held, shown, and delivered on request (§6.2)',
-  async (t) => {
-    const lines = [
-      ...['a', 'b', 'c'].map((node) => `start -n ${node}`),
-      ...['set -n a -k x -v 1 --wait', 'show_queue', 'fail_node -n b', 'fail_node -n c'],
-      ...['set -n a -k x -v 2 --wait', 'show_queue -v', 'recover_node -n b -d'],
-      ...['recover_node -n c -d', 'show_queue', 'quit', ''],
-    ];
+soak('messages that a failed node misses are held, shown, and delivered on request', async (t) => {
+  const lines = [
+    ...['a', 'b', 'c'].map((node) => `start -n ${node}`),
+    ...['set -n a -k x -v 1 --wait', 'show_queue', 'fail_node -n b', 'fail_node -n c'],
+    ...['set -n a -k x -v 2 --wait', 'show_queue -v', 'recover_node -n b -d'],
+    ...['recover_node -n c -d', 'show_queue', 'quit', ''],
+  ];
 
-    const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b c'], {
-      input: lines.join('\n'),
-    });
+  const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b c'], {
+    input: lines.join('\n'),
+  });
 
-    t.is(stderr, '');
-    t.true(stdout.startsWith('SET id=1 OK: x = 1\nNo messages in message queue.\nERROR: SET id=2'));
-    t.true(stdout.endsWith('\nNo messages in message queue.\n'));
-    const shown = stdout.split('\n').slice(3, -2);
-    t.true(shown.length >= 6);
-    const types = 'appendEntries|preVote|requestVote|redirectSet|redirectGet|roundTrip';
-    const names = new RegExp(`^([abc]) -> ([abc]): ((?:${types})(?:Response)?)$`);
-    for (let at = 0; at < shown.length; at += 3) {
-      const [, source, destination, type] = names.exec(shown[at] ?? '') ?? [];
-      t.not(type, undefined, shown[at]);
-      const fields = `{'type': '${type}', 'destination': '${destination}', 'source': '${source}', `;
-      t.true(shown[at + 1]?.startsWith(fields), shown[at + 1]);
-      t.is(shown[at + 2], '');
-    }
-  },
-);
+  t.is(stderr, '');
+  t.true(stdout.startsWith('SET id=1 OK: x = 1\nNo messages in message queue.\nERROR: SET id=2'));
+  t.true(stdout.endsWith('\nNo messages in message queue.\n'));
+  const shown = stdout.split('\n').slice(3, -2);
+  t.true(shown.length >= 6);
+  const types = 'appendEntries|preVote|requestVote|redirectSet|redirectGet|roundTrip';
+  const names = new RegExp(`^([abc]) -> ([abc]): ((?:${types})(?:Response)?)$`);
+  for (let at = 0; at < shown.length; at += 3) {
+    const [, source, destination, type] = names.exec(shown[at] ?? '') ?? [];
+    t.not(type, undefined, shown[at]);
+    const fields = `{'type': '${type}', 'destination': '${destination}', 'source': '${source}', `;
+    t.true(shown[at + 1]?.startsWith(fields), shown[at + 1]);
+    t.is(shown[at + 2], '');
+  }
+});
 
-soak(
-  'a manually sent message reaches a node, and an unreadable one is reported (§4)',
-  async (t) => {
-    const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
-    const log = { lastLogIndex: 90, lastLogTerm: 39 };
-    const lines = [
-      ...['start -n a', 'start -n b', 'leader --wait'],
-      `send_msg ${JSON.stringify({ ...vote, ...log, term: 'x' })}`,
-      `send_msg ${JSON.stringify({ type: 'no such type', destination: 'b' })}`,
-      `send_msg ${JSON.stringify({ ...vote, ...log })}`,
-      ...['wait -t 0.5', 'set -n a -k x -v 1 --wait', 'leader', 'quit', ''],
-    ];
+soak('a manually sent message reaches a node, and an unreadable one is reported', async (t) => {
+  const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
+  const log = { lastLogIndex: 90, lastLogTerm: 39 };
+  const lines = [
+    ...['start -n a', 'start -n b', 'leader --wait'],
+    `send_msg ${JSON.stringify({ ...vote, ...log, term: 'x' })}`,
+    `send_msg ${JSON.stringify({ type: 'no such type', destination: 'b' })}`,
+    `send_msg ${JSON.stringify({ ...vote, ...log })}`,
+    ...['wait -t 0.5', 'set -n a -k x -v 1 --wait', 'leader', 'quit', ''],
+  ];
 
-    const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
+  const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
 
-    t.is(
-      stderr,
-      'WARNING: b ignored this invalid requestVote message: term is "x"; expected a non-negative integer\n',
-    );
-    const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
-    t.true(Number(term) > 40, stdout);
-  },
-);
+  t.is(
+    stderr,
+    'WARNING: b ignored this invalid requestVote message: term is "x"; expected a non-negative integer\n',
+  );
+  const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
+  t.true(Number(term) > 40, stdout);
+});
 
-soak('Ctrl-C stops a waiting run with a one-line message and status 130 (§1)', async (t) => {
+soak('Ctrl-C stops a waiting run with a one-line message and status 130', async (t) => {
   const running = start(['chi', '-c', 'nodes=a', '-v']);
   running.process.stdin?.write('start -n a\nstatus\nwait -t 1000\n');
   await new Promise((resolve) => running.lines.once('line', resolve));

@@ -77,7 +77,7 @@ test.serial(
   },
 );
 
-soak('a response appears in color above the input being typed (§5)', async (t) => {
+soak('a response appears in color above the input being typed', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');
@@ -116,7 +116,7 @@ soak(
   },
 );
 
-soak('Ctrl-C exits the shell and stops the nodes (§1)', async (t) => {
+soak('Ctrl-C exits the shell and stops the nodes', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');

@@ -1,7 +1,6 @@
 /**
  * Tests the script commands of `balsa chi`, which reimplements the teaching tool chistributed.
- * Their output must match the original's, including its Python error messages. Numbers such as §4
- * cite sections of a description of the original tool that is kept outside this repository.
+ * Their output must match the original's, including its Python error messages.
  */
 import test from 'ava';
 import { exception, started, transcribeLines } from './transcript.js';
@@ -11,7 +10,7 @@ const all = started('node-1', 'node-2', 'node-3');
 const withNode = ['start', 'get', 'set', 'fail_node', 'recover_node'];
 
 for (const command of withNode) {
-  test(`${command} rejects a node that is not configured (§4)`, async (t) => {
+  test(`${command} rejects a node that is not configured`, async (t) => {
     const { stdout, stderr } = await transcribeLines([`${command} -n node-9`, command]);
 
     t.is(stdout, 'No such node: node-9\nNo such node: None\n');
@@ -19,7 +18,7 @@ for (const command of withNode) {
   });
 }
 
-test("strict mode reports balsa's additional commands as unknown syntax (§3)", async (t) => {
+test("strict mode reports balsa's additional commands as unknown syntax", async (t) => {
   const lines = ['drop 3 to node-1', 'status', 'crash -n node-1', 'show_queue'];
   const { stdout } = await transcribeLines(lines, { isStrict: true });
 
@@ -34,7 +33,7 @@ test("strict mode reports balsa's additional commands as unknown syntax (§3)", 
   );
 });
 
-test('an unknown command prints "Unknown syntax", followed by its name and arguments (§3)', async (t) => {
+test('an unknown command prints "Unknown syntax", followed by its name and arguments', async (t) => {
   const { stdout } = await transcribeLines(['stop -n node-1 "a  b"', 'exit', 'GET -k A', 'fail x']);
 
   t.is(
@@ -49,7 +48,7 @@ test('an unknown command prints "Unknown syntax", followed by its name and argum
   );
 });
 
-test('an unknown option prints an error and the usage text, and the command is not run (§3)', async (t) => {
+test('an unknown option prints an error and the usage text, and the command is not run', async (t) => {
   const { stdout, cluster } = await transcribeLines(['start -n node-1 --nope', 'wait --help']);
 
   t.is(
@@ -73,14 +72,14 @@ test('an unknown option prints an error and the usage text, and the command is n
   t.deepEqual(cluster?.calls, []);
 });
 
-test('an unclosed quote is reported as invalid syntax, and the script continues (§3.6)', async (t) => {
+test('an unclosed quote is reported as invalid syntax, and the script continues', async (t) => {
   const { stdout, stderr } = await transcribeLines(['set -v "open', 'show_queue']);
 
   t.is(stderr, 'ERROR: Invalid syntax: No closing quotation\n');
   t.is(stdout, 'No messages in message queue.\n');
 });
 
-test('pipes, redirections and external programs are rejected with one line each (§9)', async (t) => {
+test('pipes, redirections and external programs are rejected with one line each', async (t) => {
   const lines = ['show_queue | cat', 'show_queue > f', '!ls', 'shell ls', 'py 1', 'edit f'];
   const { stdout, stderr } = await transcribeLines(lines);
 
@@ -90,7 +89,7 @@ test('pipes, redirections and external programs are rejected with one line each 
     t.regex(line, /^ERROR: .*balsa does not support .+\.$/);
 });
 
-test('a successful start prints nothing, and accepts extra arguments (§4)', async (t) => {
+test('a successful start prints nothing, and accepts extra arguments', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'start -n node-1 x -- --role "the leader"',
   ]);
@@ -99,7 +98,7 @@ test('a successful start prints nothing, and accepts extra arguments (§4)', asy
   t.deepEqual(cluster?.calls, ['start node-1', 'close']);
 });
 
-test('start rejects a running node and restarts a dead one (§6.4, §9)', async (t) => {
+test('start rejects a running node and restarts a dead one', async (t) => {
   const { stdout, cluster } = await transcribeLines(
     ['start -n node-1', 'start -n node-1', 'get -n node-1 -k kill --wait', 'start -n node-1'],
     {
@@ -116,7 +115,7 @@ test('start rejects a running node and restarts a dead one (§6.4, §9)', async 
   t.deepEqual(cluster?.calls, ['start node-1', 'start node-1', 'close']);
 });
 
-test('start --no-wait returns immediately, and a second start reports that the node is already starting (§4)', async (t) => {
+test('start --no-wait returns immediately, and a second start reports that the node is already starting', async (t) => {
   const { stdout, cluster, elapsedMs } = await transcribeLines(
     ['start -n node-1 --no-wait', 'start -n node-1', 'fail_node -n node-1', 'quit'],
     { prepare: (cluster) => Object.assign(cluster, { startMs: 1_000 }) },
@@ -127,7 +126,7 @@ test('start --no-wait returns immediately, and a second start reports that the n
   t.deepEqual(cluster?.calls, ['start node-1', 'close']);
 });
 
-test('a request to a node that is starting waits for it (§4)', async (t) => {
+test('a request to a node that is starting waits for it', async (t) => {
   const { stdout } = await transcribeLines(
     [
       ...['node-1', 'node-2', 'node-3'].map((node) => `start -n ${node} --no-wait`),
@@ -139,7 +138,7 @@ test('a request to a node that is starting waits for it (§4)', async (t) => {
   t.is(stdout, 'SET id=1 OK: A = 1\n');
 });
 
-test('a node that dies during startup ends the run with status 0 (§1, §4)', async (t) => {
+test('a node that dies during startup ends the run with status 0', async (t) => {
   const run = await transcribeLines(['start -n node-1', 'show_queue'], {
     prepare: (cluster) => Object.assign(cluster, { startError: new Error('no memory') }),
   });
@@ -150,7 +149,7 @@ test('a node that dies during startup ends the run with status 0 (§1, §4)', as
   t.is(run.ended, 'node-crashed');
 });
 
-test('a node that misses the start timeout counts as failed, and as running once it has started (§7.5)', async (t) => {
+test('a node that misses the start timeout counts as failed, and as running once it has started', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines(
     ['start -n node-1', 'fail_node -n node-1', 'wait -t 10', 'fail_node -n node-1', 'quit'],
     {
@@ -168,7 +167,7 @@ test('a node that misses the start timeout counts as failed, and as running once
   t.is(elapsedMs, 14_500);
 });
 
-test('wait sleeps, and rejects the arguments that Python rejects (§4)', async (t) => {
+test('wait sleeps, and rejects the arguments that Python rejects', async (t) => {
   const { stderr, elapsedMs } = await transcribeLines([
     'wait -t 2.5',
     'wait --time 1',
@@ -189,7 +188,7 @@ test('wait sleeps, and rejects the arguments that Python rejects (§4)', async (
   );
 });
 
-test('fail_node isolates a node from all others, and fails unless the node is running (§4)', async (t) => {
+test('fail_node isolates a node from all others, and fails unless the node is running', async (t) => {
   const { stderr, cluster } = await transcribeLines([
     'fail_node -n node-2',
     ...all,
@@ -208,7 +207,7 @@ test('fail_node isolates a node from all others, and fails unless the node is ru
   ]);
 });
 
-test("recover_node removes the node's partition, and delivers messages only on request (§4)", async (t) => {
+test("recover_node removes the node's partition, and delivers messages only on request", async (t) => {
   const { stderr, cluster } = await transcribeLines([
     ...all,
     'recover_node -n node-1',
@@ -232,7 +231,7 @@ test("recover_node removes the node's partition, and delivers messages only on r
   ]);
 });
 
-test('after remove_partition removes the partition of fail_node, the node can be neither recovered nor failed again (§4)', async (t) => {
+test('after remove_partition removes the partition of fail_node, the node can be neither recovered nor failed again', async (t) => {
   const { stderr } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -248,7 +247,7 @@ test('after remove_partition removes the partition of fail_node, the node can be
   );
 });
 
-test('create_partition uses all other nodes as the default second side, and rejects unknown nodes and duplicate names (§4)', async (t) => {
+test('create_partition uses all other nodes as the default second side, and rejects unknown nodes and duplicate names', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'create_partition -n a -p node-1',
     'create_partition -n b -p node-1,node-2 -2 node-2',
@@ -280,7 +279,7 @@ test('create_partition uses all other nodes as the default second side, and reje
   ]);
 });
 
-test('remove_partition drops held messages unless -d is given, and reports an unknown name (§4)', async (t) => {
+test('remove_partition drops held messages unless -d is given, and reports an unknown name', async (t) => {
   const { stdout, cluster } = await transcribeLines([
     'create_partition -n a -p node-1',
     'create_partition -n b -p node-1',
@@ -297,7 +296,7 @@ test('remove_partition drops held messages unless -d is given, and reports an un
   t.deepEqual(cluster?.calls.slice(2), ['deliver b', 'drop a', 'close']);
 });
 
-test('show_partitions lists partitions in order of creation, and those of fail_node only with -f (§4)', async (t) => {
+test('show_partitions lists partitions in order of creation, and those of fail_node only with -f', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'show_partitions -f',
@@ -314,7 +313,7 @@ test('show_partitions lists partitions in order of creation, and those of fail_n
   t.is(stdout, `${[...east, ...last, ...east, ...failure, ...last].join('\n')}\n`);
 });
 
-test('a partition without a name is called None, and breaks show_partitions (§3)', async (t) => {
+test('a partition without a name is called None, and breaks show_partitions', async (t) => {
   const { stdout, stderr } = await transcribeLines([
     'create_partition -p node-1',
     'create_partition -p node-2',
@@ -327,7 +326,7 @@ test('a partition without a name is called None, and breaks show_partitions (§3
   t.is(stderr, exception('AttributeError', "'NoneType' object has no attribute 'startswith'"));
 });
 
-test('show_queue lists held messages, newest first, and their contents with -v (§4)', async (t) => {
+test('show_queue lists held messages, newest first, and their contents with -v', async (t) => {
   const { stdout } = await transcribeLines(['start -n node-1', 'show_queue', 'show_queue -v'], {
     prepare: (cluster) => {
       cluster.messages = [
@@ -361,7 +360,7 @@ test('show_queue lists held messages, newest first, and their contents with -v (
   );
 });
 
-test('quit ends the run immediately, and no later command is run (§4)', async (t) => {
+test('quit ends the run immediately, and no later command is run', async (t) => {
   const { stdout, ended, exitCode } = await transcribeLines(['quit', 'show_queue']);
 
   t.is(stdout, '');
@@ -385,7 +384,7 @@ test('an error thrown by the cluster is printed as an exception, and the script 
   t.is(stderr, exception('RangeError', 'out of rules'));
 });
 
-test('in debug mode, a stack trace is printed before the exception message (§3)', async (t) => {
+test('in debug mode, a stack trace is printed before the exception message', async (t) => {
   const { stderr } = await transcribeLines(['wait'], { debug: true });
 
   t.regex(stderr, /^\S.*NoneType[^\n]*\n {4}at [\s\S]*\nEXCEPTION of type 'TypeError'/);

@@ -1,7 +1,6 @@
 /**
  * Tests how the list of nodes is read from a YAML configuration file and command-line overrides by
- * `balsa chi`, which reimplements the teaching tool chistributed. Numbers such as §4 cite sections
- * of a description of the original tool that is kept outside this repository.
+ * `balsa chi`, which reimplements the teaching tool chistributed.
  */
 import { join } from 'node:path';
 import test from 'ava';
@@ -14,14 +13,14 @@ async function nodesOf(content: string, ...overrides: readonly string[]): Promis
   return await readNodes({ file, overrides });
 }
 
-test('the nodes option is split at whitespace, keeping the order and dropping duplicates (§2)', async (t) => {
+test('the nodes option is split at whitespace, keeping the order and dropping duplicates', async (t) => {
   const content = 'node-executable: node dist/node.js\nnodes: node-2  node-1 node-2\tn:3,x\n';
 
   t.deepEqual(await nodesOf(content), ['node-2', 'node-1', 'n:3,x']);
   t.deepEqual(await nodesOf('nodes: >\n  a\n  b\n'), ['a', 'b']);
 });
 
-test('an override replaces a value from the file, and also works without a file (§1)', async (t) => {
+test('an override replaces a value from the file, and also works without a file', async (t) => {
   t.deepEqual(await nodesOf('nodes: a b', 'nodes=c d', 'other=1'), ['c', 'd']);
   t.deepEqual(await nodesOf('other: 1', 'nodes=a', 'nodes=b'), ['b']);
   t.deepEqual(await readNodes({ overrides: ['nodes=a b'] }), ['a', 'b']);
@@ -43,11 +42,11 @@ for (const content of [
   });
 }
 
-test('a node name such as 100:R1,R2, which has data after a colon, is not split at its commas (§13)', async (t) => {
+test('a node name such as 100:R1,R2, which has data after a colon, is not split at its commas', async (t) => {
   t.deepEqual(await nodesOf('nodes: 100:R1,R2'), ['100:R1,R2']);
 });
 
-/** The file's content, and the expected error message (§1, §2). F is the file's path. */
+/** The file's content, and the expected error message. F is the file's path. */
 const refused: readonly (readonly [string, string])[] = [
   ['other: 1', 'Configuration file F does not include required option nodes'],
   ['nodes:', 'Option nodes must have a value'],
@@ -79,7 +78,7 @@ test('outside strict mode, the error for a missing nodes option explains how to 
   });
 });
 
-test('an override is rejected unless it has the form name=value (§1)', async (t) => {
+test('an override is rejected unless it has the form name=value', async (t) => {
   for (const override of ['nodes', 'nodes=', '=a', 'nodes=a=b', '=', '']) {
     await t.throwsAsync(readNodes({ overrides: [override] }), {
       code: 'RAFT_INVALID_OPTION',
@@ -88,7 +87,7 @@ test('an override is rejected unless it has the form name=value (§1)', async (t
   }
 });
 
-test('an invalid configuration is reported on standard output, with exit status 255 (§1)', async (t) => {
+test('an invalid configuration is reported on standard output, with exit status 255', async (t) => {
   await using folder = await temporaryFolder();
   const script = await folder.write('a.chi', 'show_queue');
   const file = join(folder.path, 'none.conf');

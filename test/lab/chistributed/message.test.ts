@@ -1,14 +1,13 @@
 /**
  * Tests the `send_msg` command, which sends a handwritten JSON message to a node, in `balsa chi`,
- * which reimplements the teaching tool chistributed. Numbers such as §4 cite sections of a
- * description of the original tool that is kept outside this repository.
+ * which reimplements the teaching tool chistributed.
  */
 import test from 'ava';
 import { exception, started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');
 
-test('send_msg delivers a message unchanged, and silently drops one for an unknown node (§4)', async (t) => {
+test('send_msg delivers a message unchanged, and silently drops one for an unknown node', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'send_msg {"type": "hi", "destination": "node-2", "source": "node-1", "note": "a # b; c > d"}',
     'send_msg {"type": "hi", "destination": "nobody", "source": "node-1"}',
@@ -21,7 +20,7 @@ test('send_msg delivers a message unchanged, and silently drops one for an unkno
   ]);
 });
 
-test('the response to a get or set sent with send_msg is reported as unexpected (§4)', async (t) => {
+test('the response to a get or set sent with send_msg is reported as unexpected', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'send_msg {"type": "set", "destination": "node-2", "id": 7, "key": "A", "value": 5}',
@@ -41,7 +40,7 @@ test('the response to a get or set sent with send_msg is reported as unexpected 
   );
 });
 
-test('send_msg reports invalid JSON, and names a missing field (§4)', async (t) => {
+test('send_msg reports invalid JSON, and names a missing field', async (t) => {
   const { stderr } = await transcribeLines([
     'send_msg nope',
     'send_msg',

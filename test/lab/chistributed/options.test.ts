@@ -1,7 +1,6 @@
 /**
  * Tests the parsing of command options in `balsa chi`, which reimplements the teaching tool
- * chistributed. The parser must behave like the original's Python option parser. Numbers such as §4
- * cite sections of a description of the original tool that is kept outside this repository.
+ * chistributed. The parser must behave like the original's Python option parser.
  */
 import test from 'ava';
 import { commands } from '../../../src/lab/chistributed/commands/commands.js';
@@ -24,7 +23,7 @@ const [get, set, start, wait] = ['get', 'set', 'start', 'wait'].map(optionsOf) a
   readonly OptionSpec[],
 ];
 
-/** The cases from §3: the input, the parsed value, and the leftover words. */
+/** Each case has the input, the parsed value, and the leftover words. */
 const written: readonly (readonly [string, string, string[]])[] = [
   ['-v "x y"', 'x y', []],
   ["-v 'x y'", 'x y', []],
@@ -43,7 +42,7 @@ const written: readonly (readonly [string, string, string[]])[] = [
 ];
 
 for (const [text, value, words] of written) {
-  test(`${text} is parsed as the value ${JSON.stringify(value)} (§3, table)`, (t) => {
+  test(`${text} is parsed as the value ${JSON.stringify(value)}`, (t) => {
     const options = parseOptions(set, text);
 
     t.is(options.texts.get('value'), value);
@@ -58,13 +57,13 @@ function shown(options: ParsedOptions): string {
   return [...parts, ...options.flags, ...options.words.map((word) => `'${word}'`)].join(' ');
 }
 
-test('an option can be written as -nX, -n X, --long X or --long=X, and a long name can be abbreviated (§3)', (t) => {
+test('an option can be written as -nX, -n X, --long X or --long=X, and a long name can be abbreviated', (t) => {
   for (const text of ['-nX', '-n X', '--node_id X', '--node_id=X', '--node X', '--n=X']) {
     t.is(shown(parseOptions(get, text)), 'node_id=X', text);
   }
 });
 
-test('positional arguments go anywhere, -- ends the options, and the last value wins (§3)', (t) => {
+test('positional arguments go anywhere, -- ends the options, and the last value wins', (t) => {
   t.is(shown(parseOptions(get, 'a -n x b --wait c -n y')), "node_id=y wait 'a' 'b' 'c'");
   t.is(shown(parseOptions(start, '-n x -- --role leader')), "node_id=x '--role' 'leader'");
   t.is(shown(parseOptions(get, '- "-n" --wait')), "wait '-' '-n'");
@@ -88,7 +87,7 @@ const refusals: readonly (readonly [string, string, string])[] = [
 ];
 
 for (const [command, text, refused] of refusals) {
-  test(`${command} ${text} prints '${refused}' (§3)`, (t) => {
+  test(`${command} ${text} prints '${refused}'`, (t) => {
     t.is(parseOptions(optionsOf(command), text).refused ?? '', refused);
   });
 }
@@ -118,7 +117,7 @@ test('numbers are parsed like Python floats', (t) => {
   }
 });
 
-test('words are split at white space, quotes are kept, and an unclosed quote is rejected (§3.6)', (t) => {
+test('words are split at white space, quotes are kept, and an unclosed quote is rejected', (t) => {
   t.is(parseOptions(set, '--value="').texts.get('value'), '"');
   t.deepEqual(splitWords(' a\t"b c" \'d "e\'f  '), ['a', '"b c"', "'d \"e'", 'f']);
   t.throws(() => splitWords('-v "open'), { message: 'No closing quotation' });
@@ -166,7 +165,7 @@ const usages: Readonly<Record<string, readonly string[]>> = {
 
 for (const [name, { options: specs }] of commands) {
   if (specs === undefined) continue;
-  test(`the usage text of ${name} lists its options in the original tool's layout (§3)`, (t) => {
+  test(`the usage text of ${name} lists its options in the original tool's layout`, (t) => {
     const rows = usages[name] ?? ['no usage text'];
     // The column is as wide as the longest option asks for: 24, but less where all are short.
     const narrow: Record<string, number> = { show_queue: 17, leader: 14, status: 14 };

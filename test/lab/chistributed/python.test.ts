@@ -1,12 +1,11 @@
 /**
  * Tests that values are formatted as Python formats them, which is needed by `balsa chi`, which
- * reimplements the teaching tool chistributed. Numbers such as §4 cite sections of a description of
- * the original tool that is kept outside this repository.
+ * reimplements the teaching tool chistributed.
  */
 import test from 'ava';
 import { type JsonValue, pythonLiteral, pythonText } from '../../../src/lab/chistributed/python.js';
 
-test('values print as Python prints them (§5)', (t) => {
+test('values print as Python prints them', (t) => {
   const rows: readonly (readonly [JsonValue, string])[] = [
     ["it's raw", "it's raw"],
     [null, 'None'],

@@ -1,7 +1,6 @@
 /**
  * Tests how responses to `get` and `set` are awaited and printed by `balsa chi`, which reimplements
- * the teaching tool chistributed. Numbers such as §4 cite sections of a description of the original
- * tool that is kept outside this repository.
+ * the teaching tool chistributed.
  */
 import { RaftError } from '../../../src/base/errors.js';
 import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';
@@ -10,7 +9,7 @@ import { started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');
 
-test('get and set share one id counter, and rejected commands consume no id (§4)', async (t) => {
+test('get and set share one id counter, and rejected commands consume no id', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'set -n node-1 -k A -v 1 --wait',
@@ -28,7 +27,7 @@ test('get and set share one id counter, and rejected commands consume no id (§4
   ]);
 });
 
-test('without --wait, the response is printed when it arrives (§4, §5)', async (t) => {
+test('without --wait, the response is printed when it arrives', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -53,7 +52,7 @@ test('without --wait, the response is printed when it arrives (§4, §5)', async
   );
 });
 
-test('a value is always sent as a string, a missing one as null (§4)', async (t) => {
+test('a value is always sent as a string, a missing one as null', async (t) => {
   const { stdout, cluster } = await transcribeLines([
     ...all,
     'set -n node-1 -k A -v 5 --wait',
@@ -76,7 +75,7 @@ test('a value is always sent as a string, a missing one as null (§4)', async (t
   );
 });
 
-test('a request without -k gets an error from the node, and its key is printed as None (§3, §4)', async (t) => {
+test('a request without -k gets an error from the node, and its key is printed as None', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'get -n node-1 --wait',
@@ -90,7 +89,7 @@ test('a request without -k gets an error from the node, and its key is printed a
   );
 });
 
-test('a response with a wrong key or value causes a warning and completes the request (§5)', async (t) => {
+test('a response with a wrong key or value causes a warning and completes the request', async (t) => {
   const answer = (id: number, message: object): string =>
     `send_msg ${JSON.stringify({ destination: 'node-2', id, ...message })}`;
   const { stdout, stderr } = await transcribeLines(
@@ -125,7 +124,7 @@ test('a response with a wrong key or value causes a warning and completes the re
   t.is(stderr, '');
 });
 
-test("any other error is printed with the node's own message, whether thrown or reported (§5)", async (t) => {
+test("any other error is printed with the node's own message, whether thrown or reported", async (t) => {
   const { stdout } = await transcribeLines(
     [...all, 'get -n node-1 -k A --wait', 'set -n node-1 -k B -v x --wait'],
     {
@@ -162,7 +161,7 @@ for (const [code, says] of [
   });
 }
 
-test('responses are colored only on a terminal (§5)', async (t) => {
+test('responses are colored only on a terminal', async (t) => {
   const lines = [
     ...all,
     'set -n node-1 -k A -v 1 --wait',
@@ -189,7 +188,7 @@ test('responses are colored only on a terminal (§5)', async (t) => {
   t.false((elsewhere.stdout + elsewhere.stderr).includes('\u001b'));
 });
 
-test('requests to a node that was never started are silently lost (§4)', async (t) => {
+test('requests to a node that was never started are silently lost', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines([
     'start -n node-1',
     'get -n node-2 -k A',
@@ -200,7 +199,7 @@ test('requests to a node that was never started are silently lost (§4)', async 
   t.is(elapsedMs, 0, 'the end of the script does not wait for them');
 });
 
-test('--wait gives up after 30 s and prints a line to standard error (§9)', async (t) => {
+test('--wait gives up after 30 s and prints a line to standard error', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines([
     'get -n node-2 -k A --wait',
     'show_queue',
@@ -234,7 +233,7 @@ test('a response that arrives after --wait has given up is still printed', async
   t.is(stdout, 'ERROR: GET id=1 failed (k=A): No such key: A\n');
 });
 
-test('a request to a crashed node is lost, and the end of the script does not wait for it (§6.1)', async (t) => {
+test('a request to a crashed node is lost, and the end of the script does not wait for it', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines([...all, 'get -n node-1 -k A'], {
     prepare: ({ scripted }) =>
       scripted.set('A', () => Promise.reject(new RaftError('RAFT_NODE_DOWN', 'it died'))),
@@ -290,7 +289,7 @@ soak('a script that never waits has at most outstandingMax requests in flight', 
   t.is(cluster?.mostAtOnce, outstandingMax);
 });
 
-test('responses are matched to requests by id and type, and one of the wrong type is reported as unexpected (§5, §6.3)', async (t) => {
+test('responses are matched to requests by id and type, and one of the wrong type is reported as unexpected', async (t) => {
   const { stdout } = await transcribeLines(
     [
       ...all,

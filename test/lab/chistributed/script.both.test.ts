@@ -1,7 +1,6 @@
 /**
  * Tests how script files are loaded, run and interrupted by `balsa chi`, which reimplements the
- * teaching tool chistributed. Numbers such as §4 cite sections of a description of the original
- * tool that is kept outside this repository.
+ * teaching tool chistributed.
  */
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -132,7 +131,7 @@ test('a script that starts no node runs without creating a cluster', async (t) =
   t.is(run.exitCode, 0);
 });
 
-test('load runs the lines of another file before the rest of the script (§4)', async (t) => {
+test('load runs the lines of another file before the rest of the script', async (t) => {
   await using folder = await temporaryFolder();
   await folder.write('inner file.chi', 'inner-1\ninner-2');
   const inner = join(folder.path, 'inner file.chi');
@@ -143,7 +142,7 @@ test('load runs the lines of another file before the rest of the script (§4)', 
   t.is(run.stdout, words.map((word) => `*** Unknown syntax: ${word} \n`).join(''));
 });
 
-test('@@ resolves a path relative to the current script, and load relative to the working directory (§4)', async (t) => {
+test('@@ resolves a path relative to the current script, and load relative to the working directory', async (t) => {
   await using folder = await temporaryFolder();
   await mkdir(join(folder.path, 'sub'));
   await folder.write('sub/one.chi', '@@two.chi\nload no-such-file.chi\n');
@@ -157,7 +156,7 @@ test('@@ resolves a path relative to the current script, and load relative to th
   t.is(run.stderr, `ERROR: ${missing} does not exist or is not a file\n`);
 });
 
-test('load reports a missing path, an empty file or a directory, and the script continues (§4)', async (t) => {
+test('load reports a missing path, an empty file or a directory, and the script continues', async (t) => {
   await using folder = await temporaryFolder();
   const empty = await folder.write('empty.chi', '');
 
@@ -228,7 +227,7 @@ async function* typed(...lines: readonly string[]): AsyncGenerator<string> {
   yield* lines;
 }
 
-test('interactive input is read after the script, and the end of input prints an empty line (§3)', async (t) => {
+test('interactive input is read after the script, and the end of input prints an empty line', async (t) => {
   await using folder = await temporaryFolder();
   const inner = await folder.write('inner.chi', 'inner');
   const run = await transcribeLines(['one'], { input: typed('two', `load ${inner}`, 'three') });

@@ -1,8 +1,6 @@
 /**
  * Tests the cluster features that chistributed scripts rely on, using real nodes on threads:
- * partitions that hold messages back, injected messages, and starting nodes one by one. Numbers
- * such as §4 cite sections of a description of the original tool that is kept outside this
- * repository.
+ * partitions that hold messages back, injected messages, and starting nodes one by one.
  */
 import test from 'ava';
 import { systemClock } from '../../../src/base/time/clock.js';
@@ -44,7 +42,7 @@ function heldBetween(cluster: Cluster, ...ends: readonly string[]): QueuedMessag
   });
 }
 
-test('a message held by two partitions is dropped as soon as one of them is removed (§6.2)', async (t) => {
+test('a message held by two partitions is dropped as soon as one of them is removed', async (t) => {
   await using cluster = await running();
   // Followers do not talk to each other, so a and b exchange messages only if one of them leads.
   await cluster.transferLeadership('b');
@@ -120,7 +118,7 @@ test('inject() returns false for a node that is down, and the node stays down', 
   t.is(cluster.status().nodes.find(({ id }) => id === 'c')?.state, 'down');
 });
 
-test('nodes stay down until they are started, so a request fails while only one of three is running (§4)', async (t) => {
+test('nodes stay down until they are started, so a request fails while only one of three is running', async (t) => {
   await using cluster = await open();
   await cluster.restart(['a']);
 

@@ -1,7 +1,6 @@
 /**
  * Tests balsa's node for chistributed, a teaching tool whose broker relays JSON messages between
- * nodes. The broker is simulated, in virtual time. Numbers such as §4 cite sections of a
- * description of the original tool that is kept outside this repository.
+ * nodes. The broker is simulated, in virtual time.
  */
 import type { RecordFields } from '../../../../src/replica/records/message-record.js';
 import { sized, soak, test, times } from '../../../support/soak.js';
@@ -18,7 +17,7 @@ function errorOf({ message }: { readonly message: RecordFields }): string {
   return String(message['error'] ?? `no error but ${JSON.stringify(message)}`);
 }
 
-test('a node sends nothing but helloResponse until the broker acknowledges it (§7.5)', async (t) => {
+test('a node sends nothing but helloResponse until the broker acknowledges it', async (t) => {
   using broker = new PaperBroker(three, { acknowledges: false });
   broker.start('node-1');
 
@@ -45,7 +44,7 @@ test('a node sends nothing but helloResponse until the broker acknowledges it (�
 });
 
 soak(
-  'a node that gets no hello sends helloResponse every second until it is acknowledged (§6.4)',
+  'a node that gets no hello sends helloResponse every second until it is acknowledged',
   async (t) => {
     using broker = new PaperBroker(three, { acknowledges: false });
     broker.start('node-1');
@@ -82,7 +81,7 @@ test('a node responds to hello at any time, even while it is running', async (t)
   );
 });
 
-test("every node responds to get and set exactly once, with the request's id, key and value (§7.4) @slow", async (t) => {
+test("every node responds to get and set exactly once, with the request's id, key and value @slow", async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
 
@@ -139,7 +138,7 @@ test('a set with an invalid key or an oversized value gets an error response wit
 });
 
 soak(
-  'a request with a non-integer id is ignored, because a response would freeze the original tool (§8)',
+  'a request with a non-integer id is ignored, because a response would freeze the original tool',
   async (t) => {
     using broker = new PaperBroker(three);
     await broker.startAll();
