@@ -5,7 +5,7 @@
 import { counted } from '../../base/format/figures.js';
 import { printable } from '../../base/runtime/printable.js';
 import { type BegunCall, featureOf, valueText } from './calls/call.js';
-import { keysOf, namedCalls } from './calls/call-table.js';
+import { isOfUnnamedMachine, keysOf, namedCalls } from './calls/call-table.js';
 import type { InjectionPoint } from './faults/injection-points.js';
 import type { CallOutcome, Variant } from './faults/variants.js';
 
@@ -85,7 +85,7 @@ export class Coverage {
 function labelOf(call: BegunCall): string {
   const feature = featureOf(call);
   if (feature === undefined) {
-    const isNamed = namedCalls.includes(call.method);
+    const isNamed = namedCalls.includes(call.method) && !isOfUnnamedMachine(call);
     const key = isNamed ? call.args[0] : keysOf(call.steps?.[0] ?? call)[0];
     return `${call.method}(${key === undefined ? '' : valueText(key)})`;
   }

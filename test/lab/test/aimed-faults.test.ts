@@ -9,6 +9,7 @@ import { type Sim, simulate } from '../../../src/lab/test/index.js';
 import { failureOf, persist } from './programs.js';
 
 const ignore = () => {};
+const stateMachine = new URL('machines/fixtures/tables.js?table=plain', import.meta.url);
 const total = (counts: object) => Object.values(counts).reduce((sum, count) => sum + count, 0);
 
 async function greet(sim: Sim) {
@@ -30,6 +31,46 @@ test('within 30 seeds, a set and a get each experience every outcome that is pos
   for (const outcome of [...ofBoth, 'reply-lost']) t.true(set.outcomes[outcome] > 0, outcome);
   for (const outcome of ofBoth) t.true(get.outcomes[outcome] > 0, outcome);
   t.deepEqual(coverage.unreached, []);
+});
+
+test('every store method that sends a request appears in the coverage report @slow', async (t) => {
+  const calls = {
+    ...{ get: ['k'], has: ['k'], ttl: ['k'], entry: ['k'], getMany: [['k']], count: [] },
+    ...{ set: ['k', 1], setMany: [[['k', 1]]], increment: ['k'], cas: ['k', 2, 3] },
+    ...{ expire: ['k', 500], persist: ['k'], delete: ['k'], deleteMany: [['k']] },
+    ...{ transaction: [ignore], lease: [], lock: ['l'], locks: [], breakLock: ['l'] },
+    ...{ compact: [1], readIndex: [], submit: [['k', 1]], query: [null] },
+  };
+
+  const { coverage } = await simulate({ stateMachine, seeds: 1, faults: 'none' }, (sim) =>
+    sim.run('a', async (store) => {
+      for (const [name, args] of Object.entries(calls)) await store[name](...args).catch(ignore);
+    }),
+  );
+
+  const reported = coverage.calls.map(({ call }) => call.split('(')[0]);
+  t.deepEqual(reported, Object.keys(calls));
+});
+
+test('faults reach submit() and query() on a store with the stateMachine option @slow', async (t) => {
+  const { coverage } = await simulate({ stateMachine, seeds: 3 }, (sim) =>
+    sim.run('a', async (store) => {
+      await persist(() => store.submit(['k', 1]));
+      await persist(() => store.query(null));
+    }),
+  );
+
+  t.like(coverage.calls, [{ call: 'submit()' }, { call: 'query()' }]);
+  t.true(coverage.calls[0].outcomes['reply-lost'] > 0);
+});
+
+test('a failure lists the calls of submit() and query() with their arguments @slow', async (t) => {
+  const { message } = await failureOf({ stateMachine, faults: 'none' }, async (sim) => {
+    await sim.run('a', (store) => store.submit(['k', 1]));
+    assert.equal(await sim.cluster.query(null), 2);
+  });
+
+  t.regex(message, /a +submit\(\[ 'k', 1 \]\).*\n +the test +query\(null\): 1/);
 });
 
 test('each reported outcome is what the client and the store really experienced @slow', async (t) => {

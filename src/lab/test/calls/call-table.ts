@@ -26,13 +26,17 @@ const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> =
   commit: { effect: 'write', on: 'keys', returns: 'promise', args: ['options'] },
   release: { ...request, on: 'leases', args: ['other'] },
   readIndex: { ...request, args: ['options'] },
-  // The recorded arguments of these two calls start with the name of the state machine.
+  // The recorded arguments of these two calls start with the name of the state machine, which is
+  // empty for the one in the `stateMachine` option.
   submit: { ...request, args: ['other', 'other', 'options'] },
   query: { ...request, args: ['other', 'other', 'options'] },
 };
 
+/** The methods that call a custom state machine, on a store or on the result of `machine()`. */
+export const machineCalls: readonly string[] = ['submit', 'query'];
+
 /** The methods whose first argument is the name of a lock or a state machine. */
-export const namedCalls: readonly string[] = ['lock', 'release', 'submit', 'query'];
+export const namedCalls: readonly string[] = ['lock', 'release', ...machineCalls];
 
 /** A method with its arguments. */
 interface Invocation {
@@ -47,6 +51,11 @@ export function rowOf(method: string): MethodRow {
 /** Returns the index of the argument with this role, or -1 if the method has none. */
 export function positionOf(method: string, role: Role): number {
   return rowOf(method).args.indexOf(role);
+}
+
+/** Whether the call goes to the state machine in the `stateMachine` option, which has no name. */
+export function isOfUnnamedMachine({ method, args }: Invocation): boolean {
+  return machineCalls.includes(method) && args[0] === '';
 }
 
 export function argumentOf({ method, args }: Invocation, role: Role): unknown {

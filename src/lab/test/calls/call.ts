@@ -15,7 +15,7 @@ import { stringText } from '../../../base/print/string-text.js';
 import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
 import type { CallEvent } from '../../recording/recording.js';
 import type { CallSite } from './call-site.js';
-import { keysOf, rowOf } from './call-table.js';
+import { isOfUnnamedMachine, keysOf, rowOf } from './call-table.js';
 
 /**
  * A method name with its arguments: a store call, or one step of a transaction or an atomic write.
@@ -97,7 +97,8 @@ export function callText(call: Call): string {
   const feature = featureOf(call);
   if (feature !== undefined) return `${feature}'s internal request`;
   const steps = call.steps?.filter((step) => step.feature === undefined) ?? [];
-  const shown = args.filter((arg) => arg !== undefined && typeof arg !== 'function');
+  const given = isOfUnnamedMachine(call) ? args.slice(1) : args;
+  const shown = given.filter((arg) => arg !== undefined && typeof arg !== 'function');
   const head = `${method}(${shown.map(withPlainHoldings).map(valueText).join(', ')})`;
   if (steps.length === 0) return head;
   const more = steps.length > stepsShownMax ? [`${steps.length - stepsShownMax} more`] : [];

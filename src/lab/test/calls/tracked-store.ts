@@ -23,7 +23,7 @@ import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
 import type { Call, Step } from './call.js';
 import { type CallSite, callSiteOf } from './call-site.js';
-import { positionOf, rowOf, valuesOf } from './call-table.js';
+import { machineCalls, positionOf, rowOf, valuesOf } from './call-table.js';
 import { CallTracker } from './call-tracker.js';
 
 type Method = (...args: unknown[]) => unknown;
@@ -40,7 +40,7 @@ const storeCalls = [
 
 /** The methods that return an object, each with the methods of that object to track. */
 const objectCalls: readonly (readonly [method: string, inner: readonly string[]])[] = [
-  ['machine', ['submit', 'query']],
+  ['machine', machineCalls],
   ...methodsWhere(({ returns }) => returns === 'iterator').map((name) => [name, ['next']] as const),
 ];
 
@@ -85,6 +85,10 @@ class TrackedStore {
     this.#thread = thread;
     this.#tracker = new CallTracker(bed, thread, settings, lateWritesOf(store.info().client));
     for (const name of storeCalls) this.#wrap(methods, name, (args) => ({ method: name, args }));
+    for (const name of machineCalls) {
+      const unnamed = (args: unknown[]): Call => ({ method: name, args: ['', ...args] });
+      this.#wrap(methods, name, unnamed, { hasOwnArguments: true });
+    }
     for (const [method, inner] of objectCalls) {
       this.#wrapResult(methods, method, (made, first) => {
         for (const name of inner) {
