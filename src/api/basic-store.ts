@@ -177,9 +177,12 @@ export interface Atomic<V = Value> {
    * Commits the atomic write: applies all of its operations in one revision, or none of them.
    *
    * If a check fails, the call resolves with `succeeded: false`. Rejects with `RAFT_INVALID_OPTION`
-   * if a key is written twice or there are more than 1,024 checks or writes (128 on etcd), with
+   * if a key is written twice or there are more than 1,024 checks or writes, with
    * `RAFT_VALUE_TOO_LARGE` if the write is too large, and with `RAFT_TIMEOUT` after `timeoutMs`.
    * `Store` lists the other error codes.
+   *
+   * On etcd the limit is 128 checks and 128 writes. The `once` option uses one of each, and so does
+   * the store option `retry` or `exactlyOnce`. Each lock uses one check.
    */
   commit(options?: CommitOptions): Promise<AtomicResult>;
 }

@@ -266,7 +266,8 @@ export interface Store<V = Value> extends BasicStore<V> {
   /**
    * Deletes several keys atomically, in one revision. The keys must be strings: anything else is
    * rejected, and never treated as a range. All keys must fit into one Raft log entry
-   * (`entryBytesMax`, 1 MiB by default). On etcd the limit is 128 keys.
+   * (`entryBytesMax`, 1 MiB by default). On etcd the limit is 128 keys. The `once` option lowers it
+   * by one, and so does the store option `retry` or `exactlyOnce`.
    */
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 
