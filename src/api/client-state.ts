@@ -60,13 +60,12 @@ export function commonOf(engine: EngineOptions, knownRevision: () => number): Co
   const info = newInfo(engine.hasSessions ? 'balsa' : 'etcd', engine);
   const keyLocks = new KeyLocks(engine.clock);
   const limitClock = engine.limitClock ?? engine.clock;
-  const { clock, operationsMax } = engine;
+  const { clock } = engine;
   const isRemote = info.engine === 'etcd';
   const outside = new OutsideCalls({
     client: info.client,
     clock,
     keyLocks,
-    operationsMax,
     isRemote,
     knownRevision,
   });

@@ -39,7 +39,6 @@ export interface OutsideParts {
   readonly client: object;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly keyLocks: KeyLocks;
-  readonly operationsMax: number;
   /** Whether writes cost so much more than traces that fencing is exempt from the rate limit. */
   readonly isRemote: boolean;
   readonly knownRevision: () => number;
@@ -215,10 +214,7 @@ export class OutsideCalls implements WriteGate {
     return this.#hold((waiting) => {
       if (mayRefuse && this.#runIn(waiting)) throw writeRefused(writeAdvice);
       const lock = mayFence ? this.#locksIn(waiting) : [];
-      const guards = operations.filter((one) => isGuard(one, this.#parts)).length + lock.length;
-      return send(
-        lock.length > 0 && guards <= this.#parts.operationsMax ? { ...call, lock } : call,
-      );
+      return send(lock.length > 0 ? { ...call, lock } : call);
     });
   }
 
@@ -336,15 +332,6 @@ export class OutsideCalls implements WriteGate {
 
 function hasUsed({ reads, writes, joined }: RunningTransaction, key: string): boolean {
   return reads.has(key) || writes.has(key) || joined.has(key);
-}
-
-/**
- * Whether an operation counts toward the limit on checks. On etcd, so does a write that depends on
- * the current state of its key.
- */
-function isGuard(one: StoreOperation, { isRemote }: OutsideParts): boolean {
-  if (one.kind === 'set') return isRemote && one.keepTtl === true;
-  return one.kind === 'increment' ? isRemote : one.kind !== 'delete';
 }
 
 /** Returns `undefined` for an invalid key, which the method itself rejects. */

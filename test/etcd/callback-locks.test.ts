@@ -29,14 +29,24 @@ test.serial(
   },
 );
 
-test.serial('a write that needs all 128 comparisons also works inside withLock', async (t) => {
-  const etcd = new DrivenEtcd();
-  const store = etcd.client().store();
-  const entries = Array.from({ length: 128 }, (_, at): [string, number] => [`k${at}`, at]);
-  const keep = () => store.setMany(entries, { keepTtl: true });
-  const add = () => entries.reduce((write, [key]) => write.increment(key), store.atomic()).commit();
+test.serial(
+  'inside withLock, a write that leaves no comparison for the lock is rejected, unless it passes lock: []',
+  async (t) => {
+    const etcd = new DrivenEtcd();
+    const store = etcd.client().store();
+    const entries = Array.from({ length: 128 }, (_, at): [string, number] => [`k${at}`, at]);
+    const keep = (some, options) => store.setMany(some, { keepTtl: true, ...options });
+    const add = (some, options) =>
+      some.reduce((write, [key]) => write.increment(key), store.atomic()).commit(options);
+    const locked = (write) => etcd.until(store.withLock('m', async () => await write()));
 
-  for (const write of [keep, add]) {
-    t.true((await etcd.until(store.withLock('m', async () => await write()))).succeeded);
-  }
-});
+    for (const write of [keep, add]) {
+      const error = await t.throwsAsync(locked(() => write(entries, {})));
+
+      t.like(error, { code: 'RAFT_INVALID_OPTION' });
+      t.regex(error.message, /Each lock, .* uses one check/);
+      t.true((await locked(() => write(entries.slice(1), {}))).succeeded);
+      t.true((await locked(() => write(entries, { lock: [] }))).succeeded);
+    }
+  },
+);
