@@ -11,6 +11,8 @@ export type Activity =
   | { readonly kind: 'transaction'; readonly client: object; readonly run: RunningTransaction }
   /** `id` names both the store and the lock. */
   | { readonly kind: 'lock'; readonly client: object; readonly id: string; readonly lock: Lock }
+  /** A call of a framework adapter, which is never part of an enclosing transaction. */
+  | { readonly kind: 'adapter' }
   | Load;
 
 /** A call of the `load` function that was passed to `getOrLoad`. */

@@ -301,11 +301,13 @@ export class OutsideCalls implements WriteGate {
   }
 
   /**
-   * Returns the innermost transaction among the callbacks, unless a cache's `load` function is
-   * nested inside it. The calls of a `load` function are not part of the transaction.
+   * Returns the innermost transaction among the callbacks, unless a cache's `load` function or a
+   * framework adapter's call is nested inside it. Their calls are not part of the transaction.
    */
   #runIn(activities: readonly Activity[]): RunningTransaction | undefined {
-    const found = activities.find((one) => one.kind === 'load' || this.#isOwn(one));
+    const found = activities.find(
+      (one) => one.kind === 'load' || one.kind === 'adapter' || this.#isOwn(one),
+    );
     return found?.kind === 'transaction' ? found.run : undefined;
   }
 

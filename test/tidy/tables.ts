@@ -126,6 +126,7 @@ export const importTable: ImportTable = {
     'api/bounds/call-limit',
     'api/key-range',
     'api/late-writes',
+    'api/nesting',
     'api/write-limits',
     'api/write-outcome',
     'features/cache',

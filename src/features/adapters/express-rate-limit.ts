@@ -12,7 +12,6 @@
  * a single write.
  */
 import type { Call } from '../../api/bounds/bounded-call.js';
-import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { BasicStore, StoreEntry } from '../../api/store.js';
 import {
   checkOption,
@@ -23,6 +22,7 @@ import {
 } from '../../base/options/options.js';
 import { inMicrotask } from '../../base/runtime/promises.js';
 import { wallClockMs } from '../../base/time/clock.js';
+import { AdapterCalls } from './adapter-calls.js';
 import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
 import {
@@ -120,7 +120,7 @@ export class RateLimitStore {
   readonly #writes = new KeyQueues();
   readonly #batches = new Map<string, Batch>();
   readonly #namespacePrefix: string;
-  readonly #limit: CallLimit;
+  readonly #limit: AdapterCalls;
   #windowMs: number | undefined;
   /** The code that called `init` last. */
   #origin: Origin | undefined;
@@ -133,7 +133,7 @@ export class RateLimitStore {
   constructor(store: BasicStore | PromiseLike<BasicStore>, options: AdapterOptions = {}) {
     checkFramework('express-rate-limit');
     const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
-    this.#limit = new CallLimit(timeoutMs);
+    this.#limit = new AdapterCalls(timeoutMs);
     this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
     this.#store = store;
     this.#hasNamespace = hasNamespace(options);

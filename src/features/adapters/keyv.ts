@@ -10,7 +10,6 @@
  */
 import { EventEmitter } from 'node:events';
 import { unboundedCall } from '../../api/bounds/bounded-call.js';
-import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { BasicStore } from '../../api/store.js';
 import {
   anyList,
@@ -22,6 +21,7 @@ import {
 } from '../../base/options/options.js';
 import { suggestion } from '../../base/options/similar-names.js';
 import { wallClockMs } from '../../base/time/clock.js';
+import { AdapterCalls } from './adapter-calls.js';
 import type { Entries } from './entries/entries.js';
 import { Placement, type PlacementOptions, placementOptions } from './entries/placement.js';
 import { checkFramework } from './framework-version.js';
@@ -124,7 +124,7 @@ export class KeyvStore extends EventEmitter {
    */
   declare readonly opts: object;
   readonly #opening: Promise<Placement>;
-  readonly #limit: CallLimit;
+  readonly #limit: AdapterCalls;
   #namespace: string | undefined;
   #layouts = layoutsOfKeyv5('');
   #isKeyv6 = false;
@@ -144,7 +144,7 @@ export class KeyvStore extends EventEmitter {
     super();
     checkFramework('keyv');
     const checked = optionsIn(options);
-    this.#limit = new CallLimit(checked.timeoutMs);
+    this.#limit = new AdapterCalls(checked.timeoutMs);
     this.#opening = whenOpen(store, 'keyv', 'keyv6').then(
       (opened) => new Placement(opened, checked),
     );

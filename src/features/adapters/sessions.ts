@@ -9,12 +9,12 @@
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
-import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { CodecName } from '../../api/codec.js';
 import type { BasicStore, BasicTransaction } from '../../api/store.js';
 import { sizeLimitsOf } from '../../api/write-limits.js';
 import { checkOptions, invalidValue } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
+import { AdapterCalls } from './adapter-calls.js';
 import { KeyQueues } from './key-queues.js';
 import {
   bindToCall,
@@ -69,7 +69,7 @@ export class Sessions<S extends Session> {
    * `destroy`, or be missed by a later `get`.
    */
   readonly #writes = new KeyQueues();
-  readonly #limit: CallLimit;
+  readonly #limit: AdapterCalls;
   /**
    * The merge base for each session object. Also keyed by the session's cookie object, which a
    * shallow copy of the session shares.
@@ -80,7 +80,7 @@ export class Sessions<S extends Session> {
     const { namespace, ttlMs, timeoutMs } = checkOptions(sessionStoreOptions, options);
     this.#prefix = prefixOf('express-session', namespace);
     this.#ttlMs = ttlMs;
-    this.#limit = new CallLimit(timeoutMs);
+    this.#limit = new AdapterCalls(timeoutMs);
     this.#opening = whenOpen(store, 'express-session');
     // A session is copied synchronously in the call, possibly before the store is open, so a size
     // limit is needed from the start.

@@ -13,9 +13,9 @@
  */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { Call } from '../../../api/bounds/bounded-call.js';
-import { CallLimit } from '../../../api/bounds/call-limit.js';
 import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
 import { checkOptions, copyOptions } from '../../../base/options/options.js';
+import { AdapterCalls } from '../adapter-calls.js';
 import { checkFramework, unsupportedVersionError } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { claimFor, type NamespaceClaim } from '../namespace-claim.js';
@@ -69,7 +69,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   readonly #opening: Promise<OpenedStore>;
   readonly #claim: NamespaceClaim | undefined;
   readonly #options: Required<LevelOptions>;
-  readonly #limit: CallLimit;
+  readonly #limit: AdapterCalls;
   /** Set by `_open`. abstract-level calls no other method before that. */
   #space!: LevelSpace;
   /**
@@ -100,7 +100,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     super(manifest, others);
     this.#claim = claimFor(given, BalsaLevel, 'Level database');
     this.#options = checked;
-    this.#limit = new CallLimit(checked.timeoutMs);
+    this.#limit = new AdapterCalls(checked.timeoutMs);
     this.#opening = this.#claim?.takeIn(store, opening) ?? opening;
     guardClear(this);
   }

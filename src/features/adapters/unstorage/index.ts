@@ -6,7 +6,7 @@
  * Items are ordinary store keys (`Items`), or with `bytesMax` the entries of a size-limited cache.
  * `ItemWatch` turns changes in the store into unstorage events.
  */
-import { CallLimit } from '../../../api/bounds/call-limit.js';
+
 import type { BasicStore } from '../../../api/store.js';
 import {
   anyList,
@@ -16,6 +16,7 @@ import {
   invalidValue,
 } from '../../../base/options/options.js';
 import { wallClockMs } from '../../../base/time/clock.js';
+import { AdapterCalls } from '../adapter-calls.js';
 import type { Entries } from '../entries/entries.js';
 import { writeInGroups } from '../namespace.js';
 import { claimFor } from '../namespace-claim.js';
@@ -126,7 +127,7 @@ const listOfWrites = anyList<ItemWrite>('{ key, value, options } objects');
 export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
   const checked = checkOptions(unstorageOptions, options);
   const connection = new Connection(checked, claimFor(options, balsaDriver, 'unstorage driver'));
-  const limit = new CallLimit(checked.timeoutMs);
+  const limit = new AdapterCalls(checked.timeoutMs);
   const use = <T>(work: (items: Entries<Item>) => Promise<T>): Promise<T> =>
     limit.run(async (call) => await work(await connection.items(call)));
   const read = async (key: string): Promise<Item | undefined> =>

@@ -1,0 +1,94 @@
+/**
+ * Tests adapter calls that a transaction's callback awaits. An adapter cannot use `tx`, so its calls
+ * take effect immediately and are not part of the transaction.
+ */
+import test from 'ava';
+import { Keyv } from 'keyv';
+import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
+import { SessionStore } from '../../../src/features/adapters/express-session.js';
+import { KeyvStore } from '../../../src/features/adapters/keyv.js';
+import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
+import { openStore, type Store } from '../../../src/index.js';
+
+/** A counter that is kept in an adapter. */
+interface Counter {
+  read(): Promise<number | string | undefined>;
+  write(count: number): Promise<unknown>;
+}
+
+function inKeyv(store: Store, options?: object): Counter {
+  const keyv = new Keyv(new KeyvStore(store, options));
+  return { read: () => keyv.get('n'), write: (count) => keyv.set('n', count) };
+}
+
+const counters: Record<string, (store: Store) => Counter> = {
+  Keyv: inKeyv,
+  'Keyv with bytesMax': (store) => inKeyv(store, { bytesMax: 2 ** 20 }),
+  'Keyv with timeoutMs': (store) => inKeyv(store, { timeoutMs: 10_000 }),
+  unstorage(store) {
+    const driver = balsaDriver({ store });
+    return { read: () => driver.getItem('n'), write: (count) => driver.setItem('n', `${count}`) };
+  },
+  'a session store'(store) {
+    const sessions = new SessionStore(store);
+    return {
+      read: async () => (await sessions.get('id'))?.count,
+      write: (count) => sessions.set('id', { cookie: {}, count }),
+    };
+  },
+  'a rate limiter'(store) {
+    const limiter = new RateLimitStore(store);
+    limiter.init({ windowMs: 3_600_000 });
+    return {
+      read: async () => (await limiter.get('client'))?.totalHits,
+      write: () => limiter.increment('client'),
+    };
+  },
+  Level(store) {
+    const db = new BalsaLevel(store);
+    return { read: () => db.get('n'), write: (count) => db.put('n', `${count}`) };
+  },
+  'a Keyv iterator'(store) {
+    const keyv = new Keyv(new KeyvStore(store));
+    return {
+      async read() {
+        for await (const [, count] of keyv.iterator()) return count;
+      },
+      write: (count) => keyv.set('n', count),
+    };
+  },
+};
+
+for (const [name, open] of Object.entries(counters)) {
+  test(`a read and a write through ${name} inside a transaction are applied once`, async (t) => {
+    await using store = await openStore({ threads: 0 });
+    const counter = open(store);
+    await counter.write(1);
+    let runs = 0;
+
+    await store.transaction(async (tx) => {
+      runs += 1;
+      if (runs > 1) throw new Error('The transaction ran again.');
+      tx.set('order', 'paid');
+      await counter.write(Number(await counter.read()) + 1);
+    });
+
+    t.is(Number(await counter.read()), 2);
+    t.is(await store.get('order'), 'paid');
+  });
+}
+
+for (const bytesMax of [undefined, 2 ** 20]) {
+  test(`Keyv's delete() and clear() remove entries inside a transaction, ${bytesMax ? 'with' : 'without'} bytesMax`, async (t) => {
+    await using store = await openStore({ threads: 0 });
+    const keyv = new Keyv(new KeyvStore(store, { bytesMax }));
+    await Promise.all([keyv.set('a', 1), keyv.set('b', 2)]);
+
+    await store.transaction(async () => await keyv.delete('a'));
+    t.deepEqual(await keyv.get(['a', 'b']), [undefined, 2]);
+
+    await store.transaction(async () => await keyv.clear());
+    t.is(await keyv.get('b'), undefined);
+  });
+}
