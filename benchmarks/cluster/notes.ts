@@ -59,7 +59,7 @@ function setupNotes(point: Point): Note[] {
     : 'Crashes are not announced to the other nodes, so followers detect a crashed leader by their election timeout.';
   return [
     point.virtualTime &&
-      'CPU time is not modelled: in virtual time, only the network, the disk and timers take time.',
+      'CPU time is not modeled: in virtual time, only the network, the disk and timers take time.',
     isDistributed && readRatio > 0 && reads[readMode],
     isDistributed && hasLeaderCrash && crashes,
   ];

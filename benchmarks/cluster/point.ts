@@ -78,7 +78,7 @@ const onOrOff = optional(oneOf<Switch>(['on', 'off']));
 export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<PointOptions[Name]> } =
   {
     virtualTime: setting(
-      'run in the simulator: results depend only on the flags and --seed, and CPU time is not modelled',
+      'run in the simulator: results depend only on the flags and --seed, and CPU time is not modeled',
       flag(false),
     ),
     nodes: settings.nodes,

@@ -1,8 +1,8 @@
 /**
  * Lowers a cluster's default size limits until the cluster fits within the limits of its process.
  *
- * Two process limits apply: the address space (`ulimit -v`, modelled in `address-space.ts`) and the
- * memory of the container or computer (modelled in `memory-limit.ts`). The limits on the store, the
+ * Two process limits apply: the address space (`ulimit -v`, modeled in `address-space.ts`) and the
+ * memory of the container or computer (modeled in `memory-limit.ts`). The limits on the store, the
  * log, the history and the calls in flight may be lowered. Options that the application set
  * explicitly are never changed.
  */

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { posix } from 'node:path';
 
 /** The generated programs and the mutants run all modules but these. */
-const unmodelled =
+const unmodeled =
   /^src\/(?:base\/format|cli|features\/adapters|lab\/(?:chistributed|live|load|measure))\//;
 const modelTests = ['generated/', 'etcd/simulated-seeds', 'mutation/'];
 
@@ -120,7 +120,7 @@ function foldersOf(path, entries) {
   if (own !== undefined) rows.push([own]);
   // Any other test code affects only the files that use it.
   if (rows.length === 0) return /^test\/.*\.ts$/.test(path) ? [] : [''];
-  if (path.startsWith('src/') && !unmodelled.test(path)) rows.push(modelTests);
+  if (path.startsWith('src/') && !unmodeled.test(path)) rows.push(modelTests);
   return rows.flat();
 }
 

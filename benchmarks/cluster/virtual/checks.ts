@@ -13,7 +13,7 @@ import type { Point } from '../point.js';
  * Calls shorter than this count as instant. On real threads, CPU time would dominate their latency.
  */
 const callMsMin = 0.1;
-const tooFast = `take less than ${callMsMin} ms, because CPU time is not modelled`;
+const tooFast = `take less than ${callMsMin} ms, because CPU time is not modeled`;
 
 /**
  * Throws `RAFT_INVALID_OPTION` if the point has a flag that applies only to real threads, or if its

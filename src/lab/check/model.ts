@@ -19,7 +19,7 @@ import { canonicalJson, type Json } from './json.js';
 export interface Model<State, Input, Output> {
   /** The model's name, such as `register`. */
   readonly name: string;
-  /** The state of the modelled object before the first call. */
+  /** The state of the modeled object before the first call. */
   readonly initial: State;
   /**
    * Applies one call to a state of the model, and returns the next state. Returns `undefined` if

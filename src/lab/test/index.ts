@@ -12,7 +12,7 @@
  *    reports the first one that fails.
  * 2. `seed.ts` runs one seed on a fresh `TestBed`, which holds the simulated cluster.
  * 3. The test gets a `Sim` (`sim.ts`). Each name that it passes to `sim.run` is a named client,
- *    which represents one application process and is modelled by a `SimThread`.
+ *    which represents one application process and is modeled by a `SimThread`.
  * 4. `ambient/` redirects the application's timers, clocks and random numbers to the simulation.
  * 5. `calls/` intercepts the application's store calls, `faults/` aims faults at them, and
  *    `order.ts` varies their order.

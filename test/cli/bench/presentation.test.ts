@@ -83,7 +83,7 @@ test.serial(
 
     const { stdout, stderr } = await balsaHere(['bench', '--virtual-time', ...flags.split(' ')]);
 
-    t.regex(stdout, /downtime p50.*operations\/s.*CPU time is not modelled/s);
+    t.regex(stdout, /downtime p50.*operations\/s.*CPU time is not modeled/s);
     t.notRegex(stdout, /slowest call|Node\.js/);
     t.true(stderr.match(/^run /gm).length <= 20);
   },
@@ -91,7 +91,7 @@ test.serial(
 
 const notes: [Partial<PointOptions>, RegExp][] = [
   [{ delayMs: 5 }, /^$/],
-  [{ delayMs: 5, virtualTime: true }, /^CPU time is not modelled.*$/],
+  [{ delayMs: 5, virtualTime: true }, /^CPU time is not modeled.*$/],
   [{ readRatio: 0.5 }, /^$/],
   [{ fault: 'isolate-leader@1s', rate: 100 }, /^$/],
   [{ delayMs: 5, readRatio: 0.5 }, /^Reads use ReadIndex.*$/],

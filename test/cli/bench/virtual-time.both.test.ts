@@ -29,13 +29,13 @@ const pointsOf = async (flags: string) => (await reportOf(flags)).points;
 const isAbout = (micros: number, ms: number): boolean => Math.abs(micros - 1_000 * ms) <= 10 * ms;
 
 test.serial(
-  'a simulated write takes one round trip, and the output says what is not modelled',
+  'a simulated write takes one round trip, and the output says what is not modeled',
   async (t) => {
     const report = await reportOf('--delay-ms 5 --seconds 0.1');
 
     t.true(isAbout(report.latencyMicros.p50, 10));
     t.like(report, { boundMicros: { write: 10_000 }, verified: { lost: 0, digestsEqual: true } });
-    t.regex(report.notes.join(), /CPU time is not modelled/);
+    t.regex(report.notes.join(), /CPU time is not modeled/);
   },
 );
 

@@ -44,7 +44,7 @@ const pastRead = (revision: number): Call => [
 const twoWrites = [set(1, {}, { revision: 2 }), set(2, {}, { revision: 3 })];
 
 /** Each row has a linearizable history, and an illegal one that differs in the field concerned. */
-const modelled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
+const modeled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
   'ifAbsent on one key': [
     [set(1, ifAbsent), set(2, ifAbsent, mismatch), get(1)],
     [set(1, ifAbsent), set(2, ifAbsent)],
@@ -143,7 +143,7 @@ const modelled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
 const verdictOf = async (calls: readonly Call[]): Promise<string> =>
   (await checkHistory(operationsOf(historyOf(calls)))).verdict;
 
-for (const [what, [right, wrong]] of Object.entries(modelled)) {
+for (const [what, [right, wrong]] of Object.entries(modeled)) {
   test(`the verdict depends on ${what}`, async (t) => {
     t.is(await verdictOf(right), 'linearizable');
     t.is(await verdictOf(wrong), 'illegal');

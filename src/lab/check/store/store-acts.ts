@@ -6,7 +6,7 @@
  *
  * Most operations become one act. An operation that neither reveals nor changes anything, such as a
  * failed read, becomes none. A write with a TTL gets a synthetic lease and an extra optional act,
- * which revokes that lease at any time after the TTL has elapsed. Locks are modelled as extra keys.
+ * which revokes that lease at any time after the TTL has elapsed. Locks are modeled as extra keys.
  *
  * As in Jepsen, an operation's outcome is `ok`, `fail` (it had no effect) or `info` (unknown).
  */
