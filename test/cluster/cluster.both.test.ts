@@ -71,7 +71,7 @@ test.serial(
 
 for (const size of [1, 2, 5, 7]) {
   soak(
-    `a ${size}-node cluster serves writes, and all replicas converge to the same digest`,
+    `a ${size}-node cluster serves writes, and all nodes end up with the same hash of their data`,
     async (t) => {
       await using cluster = await createCluster({ ...quick, size });
 

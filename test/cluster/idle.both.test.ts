@@ -1,6 +1,6 @@
 /**
  * Tests quiescence: an idle cluster sends no heartbeats and its nodes do no work, but it still
- * responds to calls and faults.
+ * responds to calls and faults. A cluster in this state is called quiescent.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -85,7 +85,7 @@ soak('a cluster is quiescent again when a fault is healed and a node is back', a
 
 // The disk check must coincide with a message from the leader, so this tries many clusters.
 soak(
-  "a disk failure during an idle node's periodic check does not crash the process",
+  'a disk failure that an idle node finds during its periodic disk check does not crash the process',
   async (t) => {
     const shrink = async () => {
       const options = { threads: 0, requestTimeoutMs: 60_000, dataDir: directoryOf(t) };

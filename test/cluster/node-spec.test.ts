@@ -1,4 +1,7 @@
-/** Tests the settings that are derived from a cluster's options, such as the ring buffer size. */
+/**
+ * Tests the settings that are derived from a cluster's options, such as the node names and the size
+ * of the ring buffers that carry messages between nodes.
+ */
 import test from 'ava';
 import { allocateLink } from '../../src/actor/mailbox/link.js';
 import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';

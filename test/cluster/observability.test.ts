@@ -112,18 +112,21 @@ test.serial('leases() reports the remaining time of each lease', async (t) => {
   t.true(leftMs > 0 && leftMs <= 80_000 + cluster.options.tickMs, `${leftMs}`);
 });
 
-test.serial('turns() reports when a snapshot was saved, and the event-loop delay', async (t) => {
-  await using cluster = await createCluster({ size: 1, checkpointBytes: 2 ** 20 });
-  await cluster.turns('n1');
-  const value = new Uint8Array(100_000);
+test.serial(
+  "turns(), which reports a node's timing, shows when it saved a snapshot, and its event-loop delay",
+  async (t) => {
+    await using cluster = await createCluster({ size: 1, checkpointBytes: 2 ** 20 });
+    await cluster.turns('n1');
+    const value = new Uint8Array(100_000);
 
-  let report = await cluster.turns('n1');
-  while (report.saved.length === 0) {
-    await cluster.set('a', value);
-    report = await cluster.turns('n1');
-  }
+    let report = await cluster.turns('n1');
+    while (report.saved.length === 0) {
+      await cluster.set('a', value);
+      report = await cluster.turns('n1');
+    }
 
-  t.true(report.saved.every(({ beganMs, endedMs }) => beganMs < endedMs));
-  t.true(report.otherwise.loopDelayMs.p99 <= report.otherwise.loopDelayMs.max);
-  t.is(report.otherwise.own !== undefined, existsSync('/proc/thread-self/schedstat'));
-});
+    t.true(report.saved.every(({ beganMs, endedMs }) => beganMs < endedMs));
+    t.true(report.otherwise.loopDelayMs.p99 <= report.otherwise.loopDelayMs.max);
+    t.is(report.otherwise.own !== undefined, existsSync('/proc/thread-self/schedstat'));
+  },
+);

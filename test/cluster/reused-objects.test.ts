@@ -32,7 +32,7 @@ test.serial(
   },
 );
 
-test.serial('modifying the array of sim.cluster.nodes does not affect the simulation', (t) =>
+test.serial('modifying the array of sim.cluster.nodes does not affect a simulated cluster', (t) =>
   virtually(({ sim }) => {
     sim.cluster.nodes.reverse();
 

@@ -1,5 +1,7 @@
 /**
  * Tests the `threads` option, with which nodes share a worker thread or run on the caller's thread.
+ * With `threads: 0`, nodes must not block the caller's thread with disk I/O, such as an fsync. The
+ * `worker` option names the module that the threads run, such as `balsa/worker`.
  */
 
 import { once } from 'node:events';
@@ -111,99 +113,114 @@ function replaceInFs(t: ExecutionContext, functions: object): void {
   t.teardown(() => install(Object.fromEntries(originals)));
 }
 
-soak('no sync blocks the caller during a start, export, close or restore', async (t) => {
-  const folder = directoryOf(t);
-  const backup = `${folder}/backup`;
-  const wait = (): void => t.fail(new Error('a sync blocked the thread').stack);
-  replaceInFs(t, { fsyncSync: wait, fdatasyncSync: wait });
-  const first = { dataDir: `${folder}/first` };
-  const restored = { dataDir: `${folder}/second`, restoreFrom: backup };
+soak(
+  'with threads: 0, a start, export, close or restore never calls fsync synchronously',
+  async (t) => {
+    const folder = directoryOf(t);
+    const backup = `${folder}/backup`;
+    const wait = (): void => t.fail(new Error('a sync blocked the thread').stack);
+    replaceInFs(t, { fsyncSync: wait, fdatasyncSync: wait });
+    const first = { dataDir: `${folder}/first` };
+    const restored = { dataDir: `${folder}/second`, restoreFrom: backup };
 
-  for (const [at, options] of [first, first, restored].entries()) {
-    await using cluster = await createCluster({ ...options, threads: 0 });
-    t.is(await cluster.increment('starts'), at + 1);
-    await cluster.exportSnapshot(backup);
-  }
-});
+    for (const [at, options] of [first, first, restored].entries()) {
+      await using cluster = await createCluster({ ...options, threads: 0 });
+      t.is(await cluster.increment('starts'), at + 1);
+      await cluster.exportSnapshot(backup);
+    }
+  },
+);
 
-soak('a first start, an export and a restore reject if a sync fails', async (t) => {
-  const folder = directoryOf(t);
-  const restoreFrom = `${folder}/backup`;
-  await using cluster = await createCluster({ threads: 0 });
-  await cluster.exportSnapshot(restoreFrom);
-  const fdatasync = (_: number, done: (error: Error) => void): unknown =>
-    setImmediate(done, new Error('EIO'));
-  replaceInFs(t, { fdatasync });
-  const failed = { code: 'RAFT_STORAGE_FAILED', message: /EIO/ };
+soak(
+  'a first start, an export and a restore fail with RAFT_STORAGE_FAILED if an fsync fails',
+  async (t) => {
+    const folder = directoryOf(t);
+    const restoreFrom = `${folder}/backup`;
+    await using cluster = await createCluster({ threads: 0 });
+    await cluster.exportSnapshot(restoreFrom);
+    const fdatasync = (_: number, done: (error: Error) => void): unknown =>
+      setImmediate(done, new Error('EIO'));
+    replaceInFs(t, { fdatasync });
+    const failed = { code: 'RAFT_STORAGE_FAILED', message: /EIO/ };
 
-  await t.throwsAsync(cluster.exportSnapshot(`${folder}/other`), failed);
-  t.deepEqual(fs.readdirSync(folder), ['backup']);
-  await t.throwsAsync(createCluster({ dataDir: `${folder}/new` }), failed);
-  await t.throwsAsync(createCluster({ dataDir: `${folder}/restored`, restoreFrom }), failed);
-});
+    await t.throwsAsync(cluster.exportSnapshot(`${folder}/other`), failed);
+    t.deepEqual(fs.readdirSync(folder), ['backup']);
+    await t.throwsAsync(createCluster({ dataDir: `${folder}/new` }), failed);
+    await t.throwsAsync(createCluster({ dataDir: `${folder}/restored`, restoreFrom }), failed);
+  },
+);
 
-test.serial("a sync that fails during close is reported with the node's directory", async (t) => {
-  const dataDir = directoryOf(t);
-  const cluster = await createCluster({ size: 1, threads: 0, dataDir });
-  const messages: string[] = [];
-  cluster.on('storage-failed', ({ message }) => messages.push(message));
-  const fdatasync = (_: number, done: (error: Error) => void): unknown =>
-    setImmediate(done, new Error('EIO'));
-  await cluster.set('k', 1);
-  replaceInFs(t, { fdatasync });
+test.serial(
+  'an fsync that fails during close() is reported in a storage-failed event that names the directory',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const cluster = await createCluster({ size: 1, threads: 0, dataDir });
+    const messages: string[] = [];
+    cluster.on('storage-failed', ({ message }) => messages.push(message));
+    const fdatasync = (_: number, done: (error: Error) => void): unknown =>
+      setImmediate(done, new Error('EIO'));
+    await cluster.set('k', 1);
+    replaceInFs(t, { fdatasync });
 
-  await cluster.close();
+    await cluster.close();
 
-  t.is(messages.length, 1);
-  t.true(messages[0]?.includes(dataDir), messages[0]);
-});
+    t.is(messages.length, 1);
+    t.true(messages[0]?.includes(dataDir), messages[0]);
+  },
+);
 
 for (const [sync, when, status, files] of [
   ['fdatasync', 'before', 'rejected', []],
   ['fsync', 'after', 'fulfilled', ['backup']],
 ] as const) {
-  test.serial(`an export is ${status} if the caller aborts ${when} the rename`, async (t) => {
-    const folder = directoryOf(t);
-    await using cluster = await createCluster({ size: 1, threads: 0 });
-    const aborter = new AbortController();
-    const abort = (_: number, done: () => void): void => {
-      aborter.abort();
-      // The node responds to this call only after it has seen the abort.
-      void cluster.inspect('n1').then(() => done());
-    };
-    replaceInFs(t, { [sync]: abort });
+  test.serial(
+    `an export's promise is ${status} if the caller aborts ${when} the file is renamed to its final name`,
+    async (t) => {
+      const folder = directoryOf(t);
+      await using cluster = await createCluster({ size: 1, threads: 0 });
+      const aborter = new AbortController();
+      const abort = (_: number, done: () => void): void => {
+        aborter.abort();
+        // The node responds to this call only after it has seen the abort.
+        void cluster.inspect('n1').then(() => done());
+      };
+      replaceInFs(t, { [sync]: abort });
 
-    const exporting = cluster.exportSnapshot(`${folder}/backup`, { signal: aborter.signal });
+      const exporting = cluster.exportSnapshot(`${folder}/backup`, { signal: aborter.signal });
 
-    t.like(await Promise.allSettled([exporting]), [{ status }]);
-    t.deepEqual(fs.readdirSync(folder), [...files]);
-  });
+      t.like(await Promise.allSettled([exporting]), [{ status }]);
+      t.deepEqual(fs.readdirSync(folder), [...files]);
+    },
+  );
 }
 
-soak('a node that is crashed while it prefetches its files never opens its storage', async (t) => {
-  await using cluster = await createCluster({ size: 1, threads: 0, dataDir: directoryOf(t) });
-  const { readdir } = fs.promises;
-  t.teardown(() => Object.assign(fs.promises, { readdir }));
-  const reading = new Promise<(entries: []) => void>((resolve) => {
-    Object.assign(fs.promises, { readdir: () => new Promise(resolve) });
-  });
-  const starting = t.throwsAsync(cluster.restart('n1'));
-  const endReading = await reading;
-  await cluster.crash('n1', { restart: false });
-  await starting;
-  const { openSync } = fs;
-  const opened: unknown[] = [];
-  const open: typeof openSync = (path, ...rest) => {
-    opened.push(path);
-    return openSync(path, ...rest);
-  };
-  replaceInFs(t, { openSync: open });
+soak(
+  'a node that is crashed while it is reading its directory at startup does not go on to open its files',
+  async (t) => {
+    await using cluster = await createCluster({ size: 1, threads: 0, dataDir: directoryOf(t) });
+    const { readdir } = fs.promises;
+    t.teardown(() => Object.assign(fs.promises, { readdir }));
+    const reading = new Promise<(entries: []) => void>((resolve) => {
+      Object.assign(fs.promises, { readdir: () => new Promise(resolve) });
+    });
+    const starting = t.throwsAsync(cluster.restart('n1'));
+    const endReading = await reading;
+    await cluster.crash('n1', { restart: false });
+    await starting;
+    const { openSync } = fs;
+    const opened: unknown[] = [];
+    const open: typeof openSync = (path, ...rest) => {
+      opened.push(path);
+      return openSync(path, ...rest);
+    };
+    replaceInFs(t, { openSync: open });
 
-  endReading([]);
-  await new Promise((resolve) => setImmediate(resolve));
+    endReading([]);
+    await new Promise((resolve) => setImmediate(resolve));
 
-  t.deepEqual(opened, []);
-});
+    t.deepEqual(opened, []);
+  },
+);
 
 soak('a shared thread that is stuck in an endless loop can be crashed and closed', async (t) => {
   const machine = `export const createStateMachine = () => ({
@@ -237,7 +254,7 @@ soak(
 );
 
 for (const threads of [0, 1, 2]) {
-  soak(`balsa/worker runs two nodes on ${threads} threads`, async (t) => {
+  soak(`with balsa/worker as the worker module, two nodes run on ${threads} threads`, async (t) => {
     const worker = new URL(import.meta.resolve('balsa/worker'));
     await using cluster = await createCluster({ size: 2, threads, worker });
 
@@ -266,7 +283,7 @@ soak(
 );
 
 test.serial(
-  "a client thread that reuses a removed node's actor id can reach the remaining nodes @slow",
+  "a client thread that is given a removed node's internal id can reach the remaining nodes @slow",
   async (t) => {
     await using cluster = await createCluster({ ...quick, size: 2, threads: 1 });
     await cluster.removeNode('n1');

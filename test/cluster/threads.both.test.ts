@@ -1,4 +1,7 @@
-/** Tests clients in the application's worker threads, and when a process with a cluster exits. */
+/**
+ * Tests clients in the application's worker threads, and when a process with a cluster exits. A
+ * thread opens a client by passing `connect()` a port, the object that `cluster.port()` returns.
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -33,29 +36,32 @@ soak('clients in the threads of a Piscina pool talk to the nodes directly', asyn
   t.is((await cluster.inspect('n1')).keys, 1200);
 });
 
-soak('sending a new port with each of 1,100 requests uses up no client ids', async (t) => {
-  await using cluster = await createCluster(quick);
-  const pool = new Piscina({
-    ...poolOptions(fixture('request-thread.js')),
-    minThreads: 2,
-    maxThreads: 2,
-  });
-  // More than there are ids for clients.
-  const requests = 1_100;
-  try {
-    for (let at = 0; at < requests; at += 100) {
-      const served = Array.from({ length: 100 }, async (_, more) => {
-        const port = await cluster.port();
-        return pool.run({ port, key: `${at + more}` });
-      });
-      await Promise.all(served);
+soak(
+  'creating a port for each of 1,100 requests does not exhaust the limited number of client ids',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    const pool = new Piscina({
+      ...poolOptions(fixture('request-thread.js')),
+      minThreads: 2,
+      maxThreads: 2,
+    });
+    // More than there are ids for clients.
+    const requests = 1_100;
+    try {
+      for (let at = 0; at < requests; at += 100) {
+        const served = Array.from({ length: 100 }, async (_, more) => {
+          const port = await cluster.port();
+          return pool.run({ port, key: `${at + more}` });
+        });
+        await Promise.all(served);
+      }
+    } finally {
+      await pool.destroy();
     }
-  } finally {
-    await pool.destroy();
-  }
 
-  t.is((await cluster.inspect(await cluster.waitForLeader())).keys, requests);
-});
+    t.is((await cluster.inspect(await cluster.waitForLeader())).keys, requests);
+  },
+);
 
 soak("killing a client's thread during its writes leaves the cluster healthy", async (t) => {
   await using cluster = await createCluster(quick);
@@ -98,7 +104,7 @@ soak('connect() with the port of a closed cluster fails with RAFT_STOPPED', asyn
 });
 
 soak(
-  'a port that is opened while its cluster closes either works or fails with RAFT_STOPPED',
+  'connecting to a port while its cluster closes either works or fails with RAFT_STOPPED',
   async (t) => {
     const cluster = await createCluster(quick);
     const ports = await Promise.all(Array.from({ length: 8 }, () => cluster.port()));

@@ -1,4 +1,7 @@
-/** Tests `waitForLeader()` and `waitForConverged()` against faked node statuses. */
+/**
+ * Tests `waitForLeader()` and `waitForConverged()` against faked node statuses. The nodes have
+ * converged when they have applied the same log entries and hold the same data.
+ */
 import test from 'ava';
 import { RaftError } from '../../src/base/errors.js';
 import { type Clock, systemClock } from '../../src/base/time/clock.js';

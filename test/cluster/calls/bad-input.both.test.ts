@@ -226,7 +226,7 @@ test.serial(
 );
 
 soak(
-  "reads that overflow a paused node's ring buffer time out with RAFT_OVERLOADED as the cause",
+  'reads that overflow the message buffer of a paused node time out, with RAFT_OVERLOADED as the cause',
   async (t) => {
     await using cluster = await createCluster({ ...quick, entryBytesMax: 2 ** 14 });
     const leader = await cluster.waitForLeader();

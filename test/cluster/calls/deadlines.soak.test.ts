@@ -35,7 +35,7 @@ test.serial(
 );
 
 test.serial(
-  'a TTL keeps running while the store is closed, and also inside an export',
+  'time counts toward a TTL while the store is closed, and also while the key is in an exported backup',
   async (t) => {
     const [dataDir, path] = [directoryOf(t), join(directoryOf(t), 'export')];
     const setWallClock = wallClockOf(t);
@@ -58,20 +58,23 @@ test.serial(
   },
 );
 
-test.serial('a wall clock correction expires no key, not even at the next start', async (t) => {
-  const options = { ...patient, dataDir: directoryOf(t) };
-  const setWallClock = wallClockOf(t);
-  {
+test.serial(
+  'keys do not expire when the wall clock jumps ahead while the store is open, nor at the next start',
+  async (t) => {
+    const options = { ...patient, dataDir: directoryOf(t) };
+    const setWallClock = wallClockOf(t);
+    {
+      await using cluster = await createCluster(options);
+      await cluster.set('token', 1, { ttlMs: hourMs });
+      setWallClock(24 * hourMs);
+    }
+
     await using cluster = await createCluster(options);
-    await cluster.set('token', 1, { ttlMs: hourMs });
-    setWallClock(24 * hourMs);
-  }
+    await cluster.set('other', 1);
 
-  await using cluster = await createCluster(options);
-  await cluster.set('other', 1);
-
-  t.is(await cluster.get('token'), 1);
-});
+    t.is(await cluster.get('token'), 1);
+  },
+);
 
 test.serial(
   "a custom state machine's time follows the wall clock, but never goes backwards",

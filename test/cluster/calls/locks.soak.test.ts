@@ -77,7 +77,7 @@ test('a lock and its wait queue survive leader changes', async (t) => {
 });
 
 for (const method of ['lock', 'lease'] as const) {
-  test(`a ${method} whose response was lost is not leaked`, async (t) => {
+  test(`if the response to ${method}() is lost and the call times out, what it acquired is released later`, async (t) => {
     await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
     await cluster.set('session', 1);
     const leader = await cluster.waitForLeader();

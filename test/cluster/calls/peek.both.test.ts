@@ -1,6 +1,7 @@
 /**
  * Tests `peek()` and other reads from shared memory, while other threads change, kill or replace
- * the node whose memory is being read.
+ * the node whose memory is being read. `peek()` is a synchronous `get()`, which throws RAFT_TRY_GET
+ * if it cannot read an up-to-date value.
  */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';

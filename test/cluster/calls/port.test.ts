@@ -1,6 +1,7 @@
 /**
- * Tests that `cluster.port()` accepts options, and also works as a callback that receives other
- * arguments.
+ * Tests `cluster.port()`, which returns the object that `connect()` needs to open another client.
+ * It accepts options, but can also be passed as a callback, for example to `map()` or `then()`,
+ * where it receives unrelated arguments.
  */
 import { EventEmitter } from 'node:events';
 import test from 'ava';
@@ -8,7 +9,7 @@ import { createCluster } from '../../../src/index.js';
 
 const small = { size: 1, threads: 0 };
 
-test('port ignores the arguments that it receives as a callback', async (t) => {
+test('port() ignores the unrelated arguments that it receives as a callback', async (t) => {
   await using cluster = await createCluster(small);
   const port = cluster.port.bind(cluster);
   const values = [
@@ -31,7 +32,7 @@ test('port ignores the arguments that it receives as a callback', async (t) => {
   }
 });
 
-test('port applies its options, also as a callback and if they are inherited', async (t) => {
+test('port() applies its options, even if it is called as a callback or the options are inherited properties', async (t) => {
   await using cluster = await createCluster(small);
   const options = { memoryReads: false };
 
@@ -40,7 +41,7 @@ test('port applies its options, also as a callback and if they are inherited', a
   t.like(ports, [options, options]);
 });
 
-test('port rejects a misspelt option and an invalid value', async (t) => {
+test('port() rejects a misspelled option or an invalid value with RAFT_INVALID_OPTION', async (t) => {
   await using cluster = await createCluster(small);
 
   for (const [option, given] of Object.entries({

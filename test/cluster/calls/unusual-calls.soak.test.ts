@@ -65,7 +65,7 @@ test('an undefined command or query reaches a custom state machine as undefined,
   t.is(await cluster.query(null), 'object');
 });
 
-test('every read of a value that cannot be decoded names its key', async (t) => {
+test('every kind of read fails on a value that cannot be decoded, with an error that names the key', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const watch = cluster.watch('bad');
   await cluster.set('bad', new EncodedValue(Uint8Array.of(200, 1, 2)));

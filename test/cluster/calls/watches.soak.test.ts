@@ -1,4 +1,7 @@
-/** Tests that watches on a real cluster survive the loss of a leader, and stop when it closes. */
+/**
+ * Tests that watches on a real cluster survive the loss of a leader, and stop when it closes. A
+ * watch is pinned to a node if its `node` option makes it read only from that node.
+ */
 import test from 'ava';
 import { type Cluster, connect, createCluster, type RevisionChanges } from '../../../src/index.js';
 

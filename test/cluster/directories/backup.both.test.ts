@@ -124,48 +124,51 @@ soak(
   },
 );
 
-soak('a damaged, foreign or newer file does not bootstrap a cluster', async (t) => {
-  const directory = directoryOf(t);
-  const file = join(directory, 'backup');
-  {
-    await using cluster = await createCluster({ ...small, size: 1 });
-    await fill(cluster, 'k');
-    await cluster.set('far above the least limit', 'x'.repeat(20_000));
-    await cluster.exportSnapshot(file);
-  }
-  const sound = readFileSync(file);
-  const dataDir = join(directory, 'data');
-  const codeOf = async (bytes: Uint8Array, options: ClusterOptions = {}): Promise<string> => {
-    writeFileSync(file, bytes);
-    const error = await t.throwsAsync<RaftError>(
-      createCluster({ ...small, ...options, dataDir, restoreFrom: file }),
-    );
-    return error?.code ?? '';
-  };
-  const changed = (at: number): Buffer => {
-    const bytes = Buffer.from(sound);
-    bytes.writeUInt8(bytes.readUInt8(at) ^ 0x40, at);
-    return bytes;
-  };
+soak(
+  'restoreFrom rejects a file that is damaged, is not a backup or has a newer format, and creates no directory',
+  async (t) => {
+    const directory = directoryOf(t);
+    const file = join(directory, 'backup');
+    {
+      await using cluster = await createCluster({ ...small, size: 1 });
+      await fill(cluster, 'k');
+      await cluster.set('far above the least limit', 'x'.repeat(20_000));
+      await cluster.exportSnapshot(file);
+    }
+    const sound = readFileSync(file);
+    const dataDir = join(directory, 'data');
+    const codeOf = async (bytes: Uint8Array, options: ClusterOptions = {}): Promise<string> => {
+      writeFileSync(file, bytes);
+      const error = await t.throwsAsync<RaftError>(
+        createCluster({ ...small, ...options, dataDir, restoreFrom: file }),
+      );
+      return error?.code ?? '';
+    };
+    const changed = (at: number): Buffer => {
+      const bytes = Buffer.from(sound);
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 0x40, at);
+      return bytes;
+    };
 
-  t.is(await codeOf(changed(0)), 'RAFT_SNAPSHOT_FOREIGN');
-  t.is(await codeOf(Buffer.from('text')), 'RAFT_SNAPSHOT_FOREIGN');
-  t.is(await codeOf(changed(9)), 'RAFT_SNAPSHOT_NEWER');
-  for (const at of [16, 33, 41, 50, 60, 100, 1000, sound.length - 5]) {
-    t.is(await codeOf(changed(at)), 'RAFT_STORAGE_CORRUPT', `at ${at}`);
-  }
-  for (const length of [20, 47, 60, 1000, sound.length - 1]) {
-    t.is(await codeOf(sound.subarray(0, length)), 'RAFT_STORAGE_CORRUPT', `cut at ${length}`);
-  }
-  t.is(await codeOf(sound, { storeBytesMax: 4096 }), 'RAFT_INVALID_OPTION');
-  const missing = createCluster({ dataDir, restoreFrom: join(directory, 'missing') });
-  await t.throwsAsync(missing, {
-    code: 'RAFT_INVALID_OPTION',
-    message: /Cannot read the backup .*missing: ENOENT/,
-  });
+    t.is(await codeOf(changed(0)), 'RAFT_SNAPSHOT_FOREIGN');
+    t.is(await codeOf(Buffer.from('text')), 'RAFT_SNAPSHOT_FOREIGN');
+    t.is(await codeOf(changed(9)), 'RAFT_SNAPSHOT_NEWER');
+    for (const at of [16, 33, 41, 50, 60, 100, 1000, sound.length - 5]) {
+      t.is(await codeOf(changed(at)), 'RAFT_STORAGE_CORRUPT', `at ${at}`);
+    }
+    for (const length of [20, 47, 60, 1000, sound.length - 1]) {
+      t.is(await codeOf(sound.subarray(0, length)), 'RAFT_STORAGE_CORRUPT', `cut at ${length}`);
+    }
+    t.is(await codeOf(sound, { storeBytesMax: 4096 }), 'RAFT_INVALID_OPTION');
+    const missing = createCluster({ dataDir, restoreFrom: join(directory, 'missing') });
+    await t.throwsAsync(missing, {
+      code: 'RAFT_INVALID_OPTION',
+      message: /Cannot read the backup .*missing: ENOENT/,
+    });
 
-  t.deepEqual(readdirSync(directory), ['backup']);
-});
+    t.deepEqual(readdirSync(directory), ['backup']);
+  },
+);
 
 soak(
   "restoreFrom is rejected if a node's directory already contains data, and the data is kept",
@@ -213,7 +216,7 @@ soak('an export that is aborted while it is written leaves no file', async (t) =
   t.deepEqual(readdirSync(directory), ['again']);
 });
 
-soak('an export terminates even if the leader hangs, and leaves nothing behind', async (t) => {
+soak('an export times out if the leader hangs, and its partial file is removed', async (t) => {
   t.timeout(hangMs);
   const directory = directoryOf(t);
   const goOn = join(directoryOf(t), 'go-on');
@@ -247,7 +250,7 @@ soak('an export terminates even if the leader hangs, and leaves nothing behind',
 });
 
 soak(
-  'an export removes the partial files of killed exports next to it, and nothing else',
+  'an export deletes the partial files that killed processes left in its directory, but no other files',
   async (t) => {
     const directory = directoryOf(t);
     await using cluster = await createCluster({ ...small, size: 1 });
@@ -300,18 +303,21 @@ soak('an export works when no node can write its own snapshot', async (t) => {
   t.is(await restored.get('k'), 1);
 });
 
-soak('a custom state machine is backed up and restored, with its results', async (t) => {
-  const file = join(directoryOf(t), 'backup');
-  const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
-  const add = { kind: 'add', by: 1 } as const;
-  {
-    await using cluster = await createCluster({ stateMachine });
-    await cluster.submit(add);
-    await cluster.submit(add);
-    await cluster.exportSnapshot(file);
-  }
-  await using cluster = await createCluster({ stateMachine, restoreFrom: file });
+soak(
+  "a custom state machine's state is restored from a backup, and restoring without that state machine fails",
+  async (t) => {
+    const file = join(directoryOf(t), 'backup');
+    const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
+    const add = { kind: 'add', by: 1 } as const;
+    {
+      await using cluster = await createCluster({ stateMachine });
+      await cluster.submit(add);
+      await cluster.submit(add);
+      await cluster.exportSnapshot(file);
+    }
+    await using cluster = await createCluster({ stateMachine, restoreFrom: file });
 
-  t.like((await cluster.submit(add)).result, { total: 3 });
-  await t.throwsAsync(createCluster({ restoreFrom: file }), { code: 'RAFT_WRONG_MACHINE' });
-});
+    t.like((await cluster.submit(add)).result, { total: 3 });
+    await t.throwsAsync(createCluster({ restoreFrom: file }), { code: 'RAFT_WRONG_MACHINE' });
+  },
+);

@@ -2,6 +2,9 @@
  * Tests power failures and disk errors while node directories are created, restored or rebuilt. The
  * power fails at every write, with none, some or all of the unsynced data surviving. Afterwards, a
  * node must either have all of its data or not start.
+ *
+ * To bootstrap is to create the directories of a new cluster. To rebuild is to recreate one node's
+ * directory from those of the others. `NodeDirectories` opens and locks the directories.
  */
 import { readdirSync } from 'node:fs';
 import type { RaftError } from '../../../src/base/errors.js';
@@ -252,7 +255,7 @@ function stateOfSecond(disk: SimulatedDisk): string {
   }
 }
 
-test('closing NodeDirectories during a retry leaves the directory unlocked', async (t) => {
+test("if NodeDirectories is closed while it is reopening a node's directory, the directory is left unlocked", async (t) => {
   const n1 = directoryOf(t);
   const found = new NodeDirectories({ directories: { n1 }, newClusterId: 'abc' });
   await found.open();

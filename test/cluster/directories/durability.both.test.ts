@@ -1,6 +1,7 @@
 /**
  * Tests a cluster with a `dataDir`: that its data survives restarts, and how it starts when a
- * node's directory is missing, damaged or belongs to another cluster.
+ * node's directory is missing, damaged or belongs to another cluster. To bootstrap is to create the
+ * directories of a new cluster.
  */
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -153,7 +154,7 @@ soak(
 );
 
 test.serial(
-  'another process gets the whole repair advice for a node with a long path',
+  'balsa status prints the complete repair advice for a lost node, even if the node has a long path',
   async (t) => {
     // This is about the length of the path of a Kubernetes volume on its host.
     const dataDir = join(directoryOf(t), 'volume-'.repeat(18));

@@ -74,13 +74,16 @@ test.serial(
   },
 );
 
-test.serial("exports beyond a node's concurrency limit are queued", async (t) => {
-  const directory = directoryOf(t);
-  await using cluster = await createCluster({ size: 1, threads: 0 });
-  await cluster.set('k', 1);
-  const names = ['a', 'b', 'c', 'd', 'e'];
+test.serial(
+  'five concurrent exports all complete, although that is more than a node runs at a time',
+  async (t) => {
+    const directory = directoryOf(t);
+    await using cluster = await createCluster({ size: 1, threads: 0 });
+    await cluster.set('k', 1);
+    const names = ['a', 'b', 'c', 'd', 'e'];
 
-  await Promise.all(names.map((name) => cluster.exportSnapshot(join(directory, name))));
+    await Promise.all(names.map((name) => cluster.exportSnapshot(join(directory, name))));
 
-  t.deepEqual(readdirSync(directory).sort(), names);
-});
+    t.deepEqual(readdirSync(directory).sort(), names);
+  },
+);

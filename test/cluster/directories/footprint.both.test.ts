@@ -131,7 +131,7 @@ soak(
 );
 
 soak(
-  'idle nodes take another snapshot after a burst that followed right after the previous one',
+  'if a burst of writes comes right after a snapshot, the nodes take another snapshot once they are idle',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir, threads: 0 });

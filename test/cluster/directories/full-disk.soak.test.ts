@@ -1,6 +1,7 @@
 /**
  * Tests that on a full disk, new data is rejected with RAFT_OVERLOADED, no node crashes, and
- * deletes free the space again.
+ * deletes free the space again. A write with the `reserveBytes` option may use space that the store
+ * keeps in reserve.
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -85,7 +86,7 @@ test.serial(
 );
 
 test.serial(
-  'a store on a disk that others have filled serves deletes and reclaims space',
+  'if other programs fill the disk, the store still accepts deletes, and reclaims their space',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ ...patient, dataDir, threads: 0 });
@@ -113,7 +114,7 @@ test.serial(
 );
 
 test.serial(
-  'when others fill the disk, a store without a snapshot can delete half of its data and write again',
+  'if other programs fill the disk, a store without a snapshot can delete half of its data and write again',
   async (t) => {
     const options = { ...patient, dataDir: directoryOf(t), size: 1, threads: 0 };
     await using cluster = await createCluster(options);

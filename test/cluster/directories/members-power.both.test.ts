@@ -1,6 +1,7 @@
 /**
  * Tests power failures and disk errors at every write of a membership change, and of a recovery
- * from a lost majority. The membership record is the file members.json.
+ * from a lost majority. The membership record is the file members.json. A recovery (`balsa member
+ * recover`) forms a new cluster from the surviving nodes.
  */
 
 import test from 'ava';

@@ -27,7 +27,7 @@ for (const [change, initialMembers, after] of [
   ['remove', ['n1', 'n2'], 'n2'],
   ['replace', ['n1', 'n2'], 'n2 n3'],
 ] as const) {
-  test(`after SIGKILL at any step of ${change}, the cluster has the old or the new members and every write`, async (t) => {
+  test(`after SIGKILL at any step of ${change}Node(), the cluster has either the old or the new members, and every write`, async (t) => {
     const [bootstrapped, dataDir] = [directoryOf(t), join(directoryOf(t), 'data')];
     const size = initialMembers.length;
     await withCluster({ dataDir: bootstrapped, size }, (cluster) => cluster.set('k', 1));

@@ -96,7 +96,7 @@ soak(
 );
 
 soak(
-  'a dataDir whose nodes are all stored elsewhere never bootstraps an empty cluster',
+  "if all of a dataDir's nodes have moved to a disk that is missing, opening it fails instead of creating an empty cluster",
   async (t) => {
     const [dataDir, disk] = [directoryOf(t), directoryOf(t)];
     await withCluster({ dataDir, size: 1 }, async (cluster) => {
@@ -232,7 +232,7 @@ soak('two clusters that share a directory change their members independently', a
 });
 
 soak(
-  'a cluster restored from a backup of a reconfigured cluster has its own members',
+  'a cluster restored from a backup has the members that its options specify, not those of the backed-up cluster',
   async (t) => {
     const [dataDir, root] = [directoryOf(t), directoryOf(t)];
     const restoreFrom = join(root, 'backup');

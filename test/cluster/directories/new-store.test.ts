@@ -102,15 +102,18 @@ test.serial(
   },
 );
 
-test.serial('renamed nodes are rejected after a membership change too @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  {
-    await using cluster = await createCluster({ ...small, dataDir, nodes: ['a'] });
-    await cluster.replaceNode('a', { name: 'b' });
-  }
+test.serial(
+  'after a membership change, opening the store with unknown node names is still rejected @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    {
+      await using cluster = await createCluster({ ...small, dataDir, nodes: ['a'] });
+      await cluster.replaceNode('a', { name: 'b' });
+    }
 
-  await assertRejected(t, dataDir, { dataDir, nodes: ['c'] }, /has b\. Omit 'size' and 'nodes'/);
-});
+    await assertRejected(t, dataDir, { dataDir, nodes: ['c'] }, /has b\. Omit 'size' and 'nodes'/);
+  },
+);
 
 test.serial(
   'a single dataDir path is rejected for a store whose nodes each have their own path',

@@ -1,6 +1,7 @@
 /**
  * Tests reopening a store with different limits, or from data format 3 (release 0.2.0). Neither may
- * change the effect of a write that is already in the log.
+ * change the effect of a write that is already in the log. Opening a store upgrades its format. The
+ * file members.json lists the cluster's nodes.
  */
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';

@@ -1,4 +1,8 @@
-/** Tests that a start that fails leaves every directory and file exactly as it was. */
+/**
+ * Tests that when a cluster fails to start, it leaves every directory and file exactly as it was.
+ * It undoes its own changes, such as a format upgrade or recording the state machine's name, but
+ * keeps whatever another process wrote in the meantime.
+ */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -169,7 +173,7 @@ test.serial(
 );
 
 test.serial(
-  'a failed start keeps a state machine that was recorded before it acquired the locks',
+  'a failed start keeps the state machine name that another process recorded just before the directory was locked',
   async (t) => {
     const dataDir = join(await closedCluster(t), 'data');
     const directory = join(dataDir, 'n1');
@@ -223,7 +227,7 @@ test.serial(
 
 for (const name of ['015d181-closed', '8a61e6b-json']) {
   test.serial(
-    `balsa migrate does not change the old directory ${name} as a source, in a dry run or when rejected`,
+    `balsa migrate leaves the old-format directory ${name} unchanged when it is the source, in a dry run, and after an error`,
     async (t) => {
       const { folder, dataDir } = unpack(t, name);
       const copy = join(directoryOf(t), 'copy');

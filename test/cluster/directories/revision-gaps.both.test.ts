@@ -191,7 +191,7 @@ soak(
   },
 );
 
-test('a revision skip follows the wall clock, or takes a fixed step if the clock is implausible', (t) => {
+test('the revision skips to a value derived from the wall clock, or by a fixed step if the clock is implausible', (t) => {
   const machine = new StateMachine();
   const years = [1970, 2200, 2030, 2029];
 

@@ -1,4 +1,7 @@
-/** Tests that a data directory and an export record the codec of their values. */
+/**
+ * Tests that a data directory and an export record the codec (the `codec` option) with which their
+ * values are encoded. Directories in the old data format 2 have no such record.
+ */
 import { join } from 'node:path';
 import { type ClusterOptions, createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
@@ -56,7 +59,7 @@ soak('snapshot export, snapshot import and migrate preserve the codec', async (t
 });
 
 soak(
-  'a format 2 directory records a codec only once one is specified that can decode its values',
+  'a format 2 directory records a codec only when it is opened with a codec that can decode its values',
   async (t) => {
     const { folder, dataDir } = unpack(t, '8a61e6b-json');
 

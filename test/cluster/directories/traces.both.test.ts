@@ -1,6 +1,8 @@
 /**
  * Tests that when node directories are lost, copied or outdated, a cluster is never silently
- * replaced by an empty one or by an older copy of itself.
+ * replaced by an empty one or by an older copy of itself. The file members.json lists the cluster's
+ * nodes. A recovery (`balsa member recover`) forms a new cluster from the surviving nodes after a
+ * majority was lost.
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -35,17 +37,20 @@ const traces: Readonly<Record<string, (dataDir: string) => string | undefined>> 
 };
 
 for (const [what, leave] of Object.entries(traces)) {
-  test.serial(`no cluster is bootstrapped in a directory with ${what}`, async (t) => {
-    const original = directoryOf(t);
-    await writeAll({ dataDir: original, size: 1, threads: 0 }, 1);
-    const dataDir = leave(original) || original;
-    const before = filesBelow(original);
+  test.serial(
+    `createCluster() fails instead of creating an empty cluster in a directory with ${what}`,
+    async (t) => {
+      const original = directoryOf(t);
+      await writeAll({ dataDir: original, size: 1, threads: 0 }, 1);
+      const dataDir = leave(original) || original;
+      const before = filesBelow(original);
 
-    const opening = createCluster({ dataDir, size: 1, threads: 0 });
+      const opening = createCluster({ dataDir, size: 1, threads: 0 });
 
-    await t.throwsAsync(opening, { code: 'RAFT_STORAGE_LOST', message: /has run there/ });
-    t.deepEqual(filesBelow(original), before);
-  });
+      await t.throwsAsync(opening, { code: 'RAFT_STORAGE_LOST', message: /has run there/ });
+      t.deepEqual(filesBelow(original), before);
+    },
+  );
 }
 
 test.serial(
@@ -66,7 +71,7 @@ test.serial(
 );
 
 test.serial(
-  "status, member list and log verify ignore a backup copy of a node's directory @slow",
+  "the CLI commands status, member list and log verify ignore a backup copy of a node's directory @slow",
   async (t) => {
     const dataDir = directoryOf(t);
     await writeAll({ dataDir, threads: 0 }, 1);
@@ -103,7 +108,7 @@ soak(
 );
 
 soak(
-  'nodes excluded by a recovery never serve their old data again, once a start has seen them',
+  'old nodes that reappear after a recovery are marked at the next start, and never serve their old data again',
   async (t) => {
     const root = directoryOf(t);
     const { on, options } = spread(root);
@@ -123,33 +128,36 @@ soak(
   },
 );
 
-soak('two separate recoveries of one cluster are rejected until one is moved away', async (t) => {
-  const root = directoryOf(t);
-  const { on, options } = spread(root);
-  const paths = Object.entries(options.dataDir).map((pair) => pair.join('='));
-  const recover = () => balsaHere(['member', 'recover', ...paths, '--accept-data-loss']);
-  await writeAll(options, 'old');
-  for (const disk of [1, 2]) renameSync(on(disk), join(root, `away${disk}`));
-  for (const disk of [1, 2]) {
-    for (const any of [1, 2, 3]) lose(on(any));
-    renameSync(join(root, `away${disk}`), on(disk));
-    await recover();
-    await writeAll(options, `from ${disk}`);
-    if (disk === 1) renameSync(on(1), join(root, 'away1'));
-  }
-  lose(on(1));
-  renameSync(join(root, 'away1'), on(1));
+soak(
+  'if a cluster was recovered twice from different nodes, it does not open until one of the results is removed',
+  async (t) => {
+    const root = directoryOf(t);
+    const { on, options } = spread(root);
+    const paths = Object.entries(options.dataDir).map((pair) => pair.join('='));
+    const recover = () => balsaHere(['member', 'recover', ...paths, '--accept-data-loss']);
+    await writeAll(options, 'old');
+    for (const disk of [1, 2]) renameSync(on(disk), join(root, `away${disk}`));
+    for (const disk of [1, 2]) {
+      for (const any of [1, 2, 3]) lose(on(any));
+      renameSync(join(root, `away${disk}`), on(disk));
+      await recover();
+      await writeAll(options, `from ${disk}`);
+      if (disk === 1) renameSync(on(1), join(root, 'away1'));
+    }
+    lose(on(1));
+    renameSync(join(root, 'away1'), on(1));
 
-  const { details } = await t.throwsAsync(createCluster(options), { message: /more than once/ });
-  t.regex((await recover()).stderr, /more than once/);
+    const { details } = await t.throwsAsync(createCluster(options), { message: /more than once/ });
+    t.regex((await recover()).stderr, /more than once/);
 
-  t.deepEqual(Object.values(details.rivals), [[on(1)], [on(2), on(3)]]);
-  lose(on(1));
-  t.is(await contentsOf(options), 'b: from 2');
-});
+    t.deepEqual(Object.values(details.rivals), [[on(1)], [on(2), on(3)]]);
+    lose(on(1));
+    t.is(await contentsOf(options), 'b: from 2');
+  },
+);
 
 soak(
-  'an old copy of the only initial member stays down, both at start and at restart',
+  'if the first node of a cluster that has since grown is replaced by an old copy, it stays down until it is rebuilt',
   async (t) => {
     const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
     await writeAll({ dataDir, size: 1 }, 'old');

@@ -1,5 +1,7 @@
 /**
  * Tests that a node which is behind the start of the leader's log catches up from a snapshot (§7).
+ * Snapshots include the client sessions, which detect repeated writes. "Pitfall N" refers to a row
+ * of the table in docs/internals/mutation-tests.md.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

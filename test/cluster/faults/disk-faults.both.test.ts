@@ -1,4 +1,7 @@
-/** Tests `cluster.disk()`, which injects I/O errors, a full disk or stalls into a node's disk. */
+/**
+ * Tests `cluster.disk()`, which injects I/O errors, a full disk or stalls into a node's disk.
+ * "Pitfall N" refers to a row of the table in docs/internals/mutation-tests.md.
+ */
 import { ManagedChild } from '../../../src/actor/supervisor/child.js';
 import { connect, createCluster, type RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
@@ -78,7 +81,7 @@ soak(
 );
 
 soak(
-  'with all disks full, nothing is acknowledged or hangs, and all data is there once space frees',
+  'with all disks full, calls fail promptly with RAFT_NO_QUORUM, and all data is there after the nodes restart',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir });

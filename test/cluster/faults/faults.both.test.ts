@@ -1,6 +1,7 @@
 /**
  * Tests that a real cluster stays safe under crashes, partitions and lossy links. Names in
- * parentheses refer to similar tests in the MIT Raft labs and in openraft.
+ * parentheses refer to similar tests in the MIT Raft labs and in openraft. `redirectSet` is the
+ * message with which a follower forwards a write to the leader.
  */
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
@@ -138,7 +139,7 @@ test.serial(
 );
 
 soak(
-  'an isolated leader serves no linearizable read, and stale data only on request',
+  "an isolated leader does not answer linearizable reads, and returns old data only with the consistency 'stale'",
   async (t) => {
     await using cluster = await createCluster(quick);
     const old = await cluster.waitForLeader();
@@ -280,7 +281,7 @@ test.serial(
 );
 
 soak(
-  'a link fault between roles applies to the nodes that had those roles when it was injected',
+  "a link fault from 'leader' to 'followers' stays with the same nodes after the leader changes",
   async (t) => {
     // Two nodes are left, and both are needed. A short stall must not cause an election.
     const electionTimeout = { minMs: 500, maxMs: 1000 };
@@ -301,7 +302,7 @@ soak(
 );
 
 soak(
-  "a manually injected redirectSet in a follower's name does not block that follower's own forwarded writes",
+  'a redirectSet that is injected as if from a follower does not block the writes that the follower really forwards',
   async (t) => {
     await using cluster = await createCluster(quick);
     const leader = await cluster.waitForLeader();

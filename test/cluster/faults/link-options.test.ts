@@ -4,21 +4,24 @@ import test from 'ava';
 import { createCluster, type Distribution } from '../../../src/index.js';
 import type { Message } from '../../../src/raft/index.js';
 
-test.serial('every distribution delays a write by at least its minMs', async (t) => {
-  await using cluster = await createCluster({ threads: 0 });
-  const delays: readonly Distribution[] = [
-    { kind: 'uniform', minMs: 10, maxMs: 11 },
-    { kind: 'exponential', minMs: 10, meanMs: 11 },
-    { kind: 'pareto', minMs: 10, shape: 30 },
-  ];
+test.serial(
+  'with each kind of delay distribution, a write takes at least minMs in each direction',
+  async (t) => {
+    await using cluster = await createCluster({ threads: 0 });
+    const delays: readonly Distribution[] = [
+      { kind: 'uniform', minMs: 10, maxMs: 11 },
+      { kind: 'exponential', minMs: 10, meanMs: 11 },
+      { kind: 'pareto', minMs: 10, shape: 30 },
+    ];
 
-  for (const delayMs of delays) {
-    using _slow = cluster.link({ delayMs });
-    const beganMs = performance.now();
-    await cluster.set('a', 1);
-    t.true(performance.now() - beganMs >= 19, `${delayMs.kind}: there and back`);
-  }
-});
+    for (const delayMs of delays) {
+      using _slow = cluster.link({ delayMs });
+      const beganMs = performance.now();
+      await cluster.set('a', 1);
+      t.true(performance.now() - beganMs >= 19, `${delayMs.kind}: there and back`);
+    }
+  },
+);
 
 test.serial(
   'the content filter selects messages by their fields, or with a function @slow',

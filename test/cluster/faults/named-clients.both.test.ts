@@ -1,5 +1,6 @@
 /**
  * Tests clients that have an `id`, and the network faults that cut them off from a real cluster.
+ * `endLeases()` revokes a client's leases and locks immediately, as if they had expired.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -80,7 +81,7 @@ test('isolate, partition, link and rule each cut off a client, given either its 
   }
 });
 
-test('a fault rejects a client that is closed or belongs to another cluster', async (t) => {
+test('isolate() throws if it is given a client that is closed or belongs to another cluster', async (t) => {
   await using live = await open();
   await using other = await open();
 

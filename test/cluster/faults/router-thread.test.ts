@@ -1,6 +1,8 @@
 /**
  * Tests the router thread, which applies network delays and rules so that they keep working while
- * the application's thread is blocked. A viewer is an `onMessage()` listener.
+ * the application's thread is blocked. A viewer is an `onMessage()` listener. A rule, added with
+ * `cluster.rule()`, drops, delays or holds the messages that match it. Held messages wait until the
+ * rule is released.
  */
 import test from 'ava';
 import { connect } from '../../../src/index.js';
@@ -84,7 +86,7 @@ test.serial(
 );
 
 test.serial(
-  'a link delay starts a single router thread, isolate() starts none, and it exits with the cluster @slow',
+  'link delays start one router thread, which exits with the cluster, while isolate() does not start one @slow',
   async (t) => {
     await using cluster = await steady();
     const threads = threadsStarted(t);
@@ -128,7 +130,7 @@ for (const threads of [0, 1]) {
 }
 
 test.serial(
-  'held messages survive adding a rule with a content function, which may release its own rule @slow',
+  'held messages are kept when a rule with a content() filter is added, and that filter may remove its own rule @slow',
   async (t) => {
     await using cluster = await steady();
     cluster.link({ delayMs: 1 });
@@ -154,7 +156,7 @@ test.serial(
 );
 
 test.serial(
-  'existing rules apply to a client that connects later, and a drop rule cuts it off after its skip count @slow',
+  'existing rules apply to a client that connects later, and a drop rule with skip: 1 makes it lose its lock @slow',
   async (t) => {
     await using cluster = await steady();
     cluster.link({ between: 'everyone', delayMs: 1 });

@@ -1,4 +1,8 @@
-/** Tests that a slow link carries each write only once, since resending would slow it further. */
+/**
+ * Tests that a slow link carries each write only once, since resending would slow it further. When
+ * a follower has not responded, the leader sends it a probe: an empty AppendEntries that checks its
+ * log.
+ */
 import test from 'ava';
 import { connect } from '../../../src/index.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
@@ -19,7 +23,7 @@ test('an AppendEntries probe does not overtake the entries before it, so the fol
   t.deepEqual([...answers], [true]);
 });
 
-test('a client does not resend a slow write before the resendMs of its port @slow', async (t) => {
+test('a client does not resend a slow write until the resendMs given to port() has passed @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 2, threads: 0 });
   await using client = await connect(await cluster.port({ resendMs: 60_000 }));
   await client.set('k', 0);

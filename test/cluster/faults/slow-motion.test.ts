@@ -14,7 +14,7 @@ import { steadyCluster } from '../../lab/live/steady-cluster.js';
 const timing = { electionTimeout: { minMs: 800, maxMs: 1_600 } };
 
 test.serial(
-  'in slow motion, a write takes two hops and the leader does not change @slow',
+  'in slow motion, a write takes at least twice hopMs, and the leader does not change @slow',
   async (t) => {
     await using cluster = await createCluster({ size: 3, ...timing, threads: 0 });
     await cluster.set('k', 0);
@@ -43,7 +43,7 @@ test.serial(
 );
 
 test.serial(
-  'slow motion survives the healing of faults, and stops when its last handle is released',
+  'slow motion continues after heal(), and stops when the result of the latest slowMotion() call is disposed',
   async (t) => {
     await using cluster = await steadyCluster({ size: 3 });
     const lost: SeenMessage[] = [];

@@ -105,7 +105,7 @@ test.serial('the budget includes the heap overhead of each tiny call @slow', asy
 });
 
 test.serial(
-  'calls that time out, are aborted or are closed release their share of the budget',
+  'calls release their share of the budget when they time out, are aborted, or their cluster closes',
   async (t) => {
     limit(t);
     await using cluster = await createCluster(quick);

@@ -1,5 +1,7 @@
 /**
  * Tests how the process's memory limit is read from Linux cgroup files, using fake directory trees.
+ * The result corrects the limit that Node.js gets from libuv (`process.constrainedMemory()`), and
+ * determines the default of `storeBytesMax`.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -150,15 +150,18 @@ test.serial('read loops on several stores do not starve the event loop', async (
   t.true(reads <= 16, `${reads}`);
 });
 
-soak('a burst of gets completes, even above outstandingMax and right before close()', async (t) => {
-  const cluster = await createCluster({ ...small, outstandingMax: 10 });
-  await cluster.set('a', 1);
+soak(
+  '50,000 concurrent get() calls all complete, even though they exceed outstandingMax and close() follows immediately',
+  async (t) => {
+    const cluster = await createCluster({ ...small, outstandingMax: 10 });
+    await cluster.set('a', 1);
 
-  const burst = Promise.all(Array.from({ length: 50_000 }, () => cluster.get('a')));
-  await cluster.close();
+    const burst = Promise.all(Array.from({ length: 50_000 }, () => cluster.get('a')));
+    await cluster.close();
 
-  t.deepEqual(new Set(await burst), new Set([1]));
-});
+    t.deepEqual(new Set(await burst), new Set([1]));
+  },
+);
 
 test.serial('every write counts toward outstandingMax, also in a burst to one key', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, outstandingMax: 16 });

@@ -1,6 +1,9 @@
 /**
  * Tests that a store at `storeBytesMax` rejects new data with RAFT_OVERLOADED, and can still be
  * emptied. `reserveBytes` lets a write use reserved space beyond the limit.
+ *
+ * The limit also counts leases and idempotency records, which are the stored results of calls with
+ * `once`, kept in the key range `onceRange`. A session is a numbered series of such calls.
  */
 import { join } from 'node:path';
 import {

@@ -1,4 +1,7 @@
-/** Tests responses that are larger than the ring buffers between clients and nodes. */
+/**
+ * Tests responses that are larger than the shared-memory buffers through which nodes send messages
+ * to clients.
+ */
 
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';

@@ -1,6 +1,6 @@
 /**
  * Tests a cluster with the smallest allowed `entryBytesMax` and `logBytesMax`, which minimize the
- * size of every ring buffer, log and snapshot chunk.
+ * size of every message buffer, log and snapshot chunk.
  */
 import test from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';

@@ -1,6 +1,7 @@
 /**
  * Tests how the default size limits are derived from the memory limit of a container. The memory
- * limit is mocked, so nothing enforces it.
+ * limit is mocked, so nothing enforces it. When memory is scarce, each key's bookkeeping overhead
+ * also counts toward the store's size limit, `storeBytesMax`.
  */
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
@@ -66,7 +67,7 @@ test.serial("the computer's memory lowers the defaults as a container's limit do
   }
 });
 
-test.serial('with ample memory, keys are not charged for their overhead', (t) => {
+test.serial('with ample memory, the overhead of keys does not count toward the limit', (t) => {
   limitTo(t, undefined, 24_576);
   const { storeBytesBySize = [], leastBytesBySize = [] } = limitsBySize(resolveOptions({}));
 
@@ -199,7 +200,7 @@ test.serial(
 );
 
 soak(
-  'data beyond the derived limit still opens and restores, and the derived limit is not stored',
+  'a store or backup that exceeds the derived limit can still be opened, and that limit is not saved in the directory',
   async (t) => {
     const [dataDir, restoreFrom] = ['data', 'export'].map((name) => join(directoryOf(t), name));
     const check = async (cluster: Cluster): Promise<void> => {

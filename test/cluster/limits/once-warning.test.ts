@@ -1,6 +1,7 @@
 /**
  * Tests the BALSA_ONCE_RECORDS process warning, which is emitted when idempotency records (the
- * stored results of calls with `once`) use half of the space available to them.
+ * stored results of calls with `once`) use half of the space available to them. Records share the
+ * store's space with other data, except those of `submit()` calls, which have a separate allowance.
  */
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
@@ -71,7 +72,7 @@ function assertWarnedAtHalf(t: ExecutionContext, warnings: string[], fitting: nu
 }
 
 test.serial(
-  "the warning comes at half of the records' space, with the same advice as the later error",
+  'the warning is emitted when records use half of their space, with the same advice as the error when it is full',
   async (t) => {
     const warnings = warningsOf(t);
     await using cluster = await createCluster(small);
@@ -178,20 +179,23 @@ test.serial(
 );
 
 for (const shared of [false, true]) {
-  test.serial(`a reopened store warns without a write (shared: ${shared}) @slow`, async (t) => {
-    const warnings = warningsOf(t);
-    const options = { ...small, shared, dataDir: directoryOf(t) };
-    {
-      await using store = await openStore(options);
-      await writeMany(store, 40);
-      await until(() => warnings.length === 1);
-    }
+  test.serial(
+    `a reopened store emits the warning at startup, before any write (shared: ${shared}) @slow`,
+    async (t) => {
+      const warnings = warningsOf(t);
+      const options = { ...small, shared, dataDir: directoryOf(t) };
+      {
+        await using store = await openStore(options);
+        await writeMany(store, 40);
+        await until(() => warnings.length === 1);
+      }
 
-    await using _reopened = await openStore(options);
+      await using _reopened = await openStore(options);
 
-    await until(() => warnings.length === 2);
-    t.is(countsIn(warnings[1])[0], 40);
-  });
+      await until(() => warnings.length === 2);
+      t.is(countsIn(warnings[1])[0], 40);
+    },
+  );
 }
 
 test.serial('records that expired while the store was closed cause no warning @slow', async (t) => {

@@ -1,4 +1,7 @@
-/** Tests a custom state machine's commands and queries when they share a batch with other calls. */
+/**
+ * Tests a custom state machine's commands and queries when they share a batch with other calls. The
+ * calls that a client makes in one tick are sent to the leader together, as a batch.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -82,7 +85,7 @@ for (const codec of ['balsa', 'json']) {
   });
 }
 
-test('submit and query report a bad call by rejecting, and never throw', async (t) => {
+test('an invalid submit() or query() returns a rejected promise, and never throws synchronously', async (t) => {
   await using cluster = await open(t);
   await using plain = await createCluster({ size: 1, threads: 0 });
   const other = cluster.machine('other');

@@ -1,7 +1,9 @@
 /**
  * Tests that acknowledged state is kept when a state machine's code changes without a new
  * `version`. After a clean close, the new code starts from a snapshot. After a crash, its replay of
- * the log is checked against receipts, which are checksums that the old code recorded.
+ * the log is checked against receipts, which are checksums that the old code recorded. A state
+ * machine's `replays` lists the earlier versions whose commands it may replay. "Unstable" code
+ * returns different snapshots or results on each run.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

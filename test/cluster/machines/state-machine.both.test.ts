@@ -320,8 +320,10 @@ soak('a node whose state machine throws in snapshot() stops, and reports the err
   await t.throwsAsync(filling);
 });
 
-soak('a command that repeatedly kills every node fails with a clear error', async (t) => {
-  const stateMachine = moduleOf(`
+soak(
+  'if a command crashes every node each time it is applied, the nodes stop restarting and calls fail with RAFT_NO_QUORUM',
+  async (t) => {
+    const stateMachine = moduleOf(`
     export const createStateMachine = () => ({
       apply: (command) => (command === 'poison' ? process.exit(1) : command),
       query: () => null,
@@ -329,18 +331,19 @@ soak('a command that repeatedly kills every node fails with a clear error', asyn
       restore() {},
     });
   `);
-  const restart = { intensity: 1, periodMs: 600_000 };
-  await using cluster = await createCluster({ ...ledger, stateMachine, restart });
-  const givenUp = cluster.nodes.map((id) =>
-    cluster.once('node-given-up', { when: ({ nodeId }) => nodeId === id }),
-  );
+    const restart = { intensity: 1, periodMs: 600_000 };
+    await using cluster = await createCluster({ ...ledger, stateMachine, restart });
+    const givenUp = cluster.nodes.map((id) =>
+      cluster.once('node-given-up', { when: ({ nodeId }) => nodeId === id }),
+    );
 
-  const day = { timeoutMs: 86_400_000 };
-  const poison = await t.throwsAsync(cluster.submit('poison', day), { code: 'RAFT_NO_QUORUM' });
+    const day = { timeoutMs: 86_400_000 };
+    const poison = await t.throwsAsync(cluster.submit('poison', day), { code: 'RAFT_NO_QUORUM' });
 
-  t.like(poison, { details: { outcome: 'unknown' }, cause: { code: 'RAFT_NODE_DOWN' } });
-  await Promise.race(givenUp);
-  const next = await t.throwsAsync(cluster.submit('harmless', day), { code: 'RAFT_NO_QUORUM' });
-  t.like(next, { details: { outcome: 'rejected' } });
-  t.regex(next?.message ?? '', /crashed more often .* will not be restarted/);
-});
+    t.like(poison, { details: { outcome: 'unknown' }, cause: { code: 'RAFT_NODE_DOWN' } });
+    await Promise.race(givenUp);
+    const next = await t.throwsAsync(cluster.submit('harmless', day), { code: 'RAFT_NO_QUORUM' });
+    t.like(next, { details: { outcome: 'rejected' } });
+    t.regex(next?.message ?? '', /crashed more often .* will not be restarted/);
+  },
+);

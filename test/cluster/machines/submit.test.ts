@@ -1,6 +1,8 @@
 /**
  * Tests `submit()` with idempotency keys (`once`), large results and errors. A keyed command is one
- * with an idempotency key, and its record is the stored result that a retry receives.
+ * with an idempotency key, and its record is the stored result that a retry receives. Records have
+ * their own space, separate from the store's keys. `status()` reports the bytes of ordinary writes'
+ * records as `onceBytes`.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -84,7 +86,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
   });
 }
 
-test('a retry receives a recorded 8 MiB result, although a session caches only 4 MiB @slow', async (t) => {
+test('a retry receives a recorded 8 MiB result, although a node caches only 4 MiB of responses for each client @slow', async (t) => {
   await using cluster = await open({
     codec: 'json',
     entryBytesMax: 2 ** 24,
@@ -118,7 +120,7 @@ test('an error from apply() or an oversized result is recorded, so a retry does 
   t.is(numberOf(await cluster.submit(4_095, { once: { key: 'other', fingerprint: 1 } })), 2);
 });
 
-test('onRepeat distinguishes a recorded error from a new one', async (t) => {
+test('the onRepeat callback is called when a retry receives a recorded error, but not for the first failure', async (t) => {
   await using cluster = await open();
   let repeats = 0;
   const once = { key: 'k', onRepeat: () => (repeats += 1) };
@@ -190,7 +192,7 @@ test("a full store's error blames its keys, not the records, which have separate
   t.regex(message, /About (99|100)% .* 'user\/'/);
 });
 
-test('onceBytes is part of storeBytes, even when there are command records @slow', async (t) => {
+test("status() reports onceBytes below storeBytes, even when the records of commands exceed the store's limit @slow", async (t) => {
   await using cluster = await openWithRecords();
 
   await cluster.set('key', 1, { once: 'plain' });
@@ -244,7 +246,7 @@ test('large results and error causes reach a client process of a shared store, t
   }
 });
 
-test('after a failover, the new leader delivers the large results and the error cause that the old one could not @slow', async (t) => {
+test('if the leader crashes before a client has received large results and an error, the new leader delivers them @slow', async (t) => {
   await simulateEach({ seeds: [1], stateMachine, retry: true, faults: 'none' }, async (sim) => {
     await sim.run('a', (store) => store.set('begins', 1));
     const { leaderId } = sim.cluster.status();

@@ -1,6 +1,7 @@
 /**
  * Tests a state machine's `version` and `replays`: one version's commands are never silently
- * replayed by another version.
+ * replayed by another version. `replays` lists the earlier versions whose commands a state machine
+ * can apply. Replay is needed after a crash, whereas a clean close saves a snapshot.
  */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -43,7 +44,7 @@ test.serial(
 );
 
 soak(
-  'after a kill, a different version is rejected until the old one has closed cleanly',
+  'after the nodes crash, a different version is rejected until the old one has opened and closed the store',
   async (t) => {
     const dataDir = directoryOf(t);
     await killed(dataDir, 'version=1');

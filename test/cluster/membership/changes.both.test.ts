@@ -1,4 +1,8 @@
-/** Tests adding, promoting, removing and replacing nodes while the cluster is serving requests. */
+/**
+ * Tests adding, promoting, removing and replacing nodes while the cluster is serving requests. A
+ * voter counts toward the quorum, while a learner only receives the log. A node's incarnation
+ * counts how often it has started.
+ */
 import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
 import { trials } from '../../support/seeds.js';
 import { soak, test } from '../../support/soak.js';
@@ -168,7 +172,7 @@ test.serial(
 );
 
 test.serial(
-  'a new node starts at incarnation 1 even if it reuses an actor id, and is not counted as a restart',
+  "a new node starts at incarnation 1 even if it reuses a removed node's internal id, and is not counted as a restart",
   async (t) => {
     await using cluster = await createCluster({ threads: 0 });
     await cluster.replaceNode('n1');

@@ -1,5 +1,7 @@
 /**
  * Tests that the status which a node published stops affecting the cluster once the node has died.
+ * A node that reports a memory shortage blocks all writes, even if it is a learner (a non-voting
+ * node).
  */
 import test from 'ava';
 import { openClusters } from '../../../src/client/open-clusters.js';

@@ -1,6 +1,8 @@
 /**
  * Tests membership changes that are invalid, unsafe or interrupted: their error codes, and their
- * outcome (`rejected` if nothing changed, otherwise `unknown`).
+ * outcome (`rejected` if nothing changed, otherwise `unknown`). In the joint phase of a change,
+ * both the old and the new voters must agree (§6). `error.settle()` finds out whether a change with
+ * an unknown outcome took effect.
  */
 import test from 'ava';
 import { type Cluster, connect, createCluster, RaftError } from '../../../src/index.js';
@@ -60,18 +62,21 @@ test.serial(
   },
 );
 
-test.serial('addNode() rejects options in both positions', async (t) => {
-  await using cluster = await createCluster(options);
-  const before = shapeOf(cluster);
+test.serial(
+  'addNode() rejects a call that passes an options object as both arguments',
+  async (t) => {
+    await using cluster = await createCluster(options);
+    const before = shapeOf(cluster);
 
-  const error = await t.throwsAsync(cluster.addNode({ learner: true }, { timeoutMs: 60_000 }), {
-    code: 'RAFT_INVALID_OPTION',
-    message: /two options objects.* addNode\(options\) or addNode\(name, options\)/,
-  });
+    const error = await t.throwsAsync(cluster.addNode({ learner: true }, { timeoutMs: 60_000 }), {
+      code: 'RAFT_INVALID_OPTION',
+      message: /two options objects.* addNode\(options\) or addNode\(name, options\)/,
+    });
 
-  t.like(error.details, { outcome: 'rejected', option: 'name' });
-  t.deepEqual(shapeOf(cluster), before);
-});
+    t.like(error.details, { outcome: 'rejected', option: 'name' });
+    t.deepEqual(shapeOf(cluster), before);
+  },
+);
 
 test.serial(
   'in a burst of changes, the first is applied and the others are rejected',
@@ -188,7 +193,7 @@ async function stuckRemoval(cluster: Cluster): Promise<RaftError> {
 }
 
 test.serial(
-  'a change interrupted in its joint phase has an unknown outcome, which settle resolves',
+  'a change interrupted in its joint phase has an unknown outcome, and settle() later reports whether it took effect',
   async (t) => {
     await using cluster = await createCluster(options);
 

@@ -1,6 +1,7 @@
 /**
- * Tests the error for a history in which a call is invoked with one key and completed with another.
- * If the two keys look alike, the message must point out the character that differs.
+ * Tests the linearizability checker's error for a history (a record of calls) in which a call is
+ * invoked with one key and completed with another. If the two keys look alike, the message must
+ * point out the character that differs.
  */
 import test from 'ava';
 import { operationsOf } from '../../../src/lab/check/operation.js';

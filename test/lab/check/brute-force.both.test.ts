@@ -1,7 +1,8 @@
 /**
  * Tests the linearizability checker on random histories, using a brute-force search of every order
  * as the reference. `checkHistory()` is the optimized search, and `checkCalls()` the generic one.
- * The verdict `illegal` means that a history is not linearizable.
+ * The verdict `illegal` means that a history is not linearizable. A linearization is the order of
+ * operations that the checker finds for a valid history.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -128,7 +129,7 @@ test('the reported linearization replays correctly on the model and respects rea
 });
 
 sized(
-  'an illegal history is linearizable until the reported operation completes, and not afterwards',
+  'the operation that is blamed for an illegal history is the first whose completion makes it illegal',
   async (t) => {
     let illegal = 0;
     const property = fc.asyncProperty(fc.integer(), async (seed) => {

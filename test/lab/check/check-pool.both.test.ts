@@ -1,6 +1,6 @@
 /**
  * Tests the pool of worker threads in which the linearizability checker checks independent parts of
- * a history.
+ * a history, such as the calls on different keys. The threads share a memory budget.
  */
 import type { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';

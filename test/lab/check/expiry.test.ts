@@ -68,7 +68,7 @@ for (const [verdict, histories] of Object.entries(cases)) {
   }
 }
 
-test('256 keys that expire together, plus an unwatched key with a TTL, take fewer than 20 search steps per key', async (t) => {
+test('the checker needs fewer than 20 search steps per key for 256 keys that expire together, plus one unwatched key', async (t) => {
   const keys = Array.from({ length: 256 }, (_, at) => `a${1_000 + at}`);
   const since = keys.length + 2;
   const entries = keys.map((key) => ({ key, value: null }));

@@ -1,6 +1,8 @@
 /**
  * Tests that the linearizability checker never silently ignores a field of a history. Each field
- * either affects the verdict, is a known annotation, or is rejected with an error that names it.
+ * either affects the verdict, is a known annotation, or is rejected with an error that names it. A
+ * history is a record of calls, and the verdict says whether it is linearizable. A step is one part
+ * of a transaction.
  */
 import test from 'ava';
 import { formatEvent } from '../../../src/lab/check/event.js';
@@ -235,7 +237,7 @@ test('formatEvent() omits fields that are undefined', (t) => {
   t.false('ttlMs' in JSON.parse(formatEvent(event)));
 });
 
-test('withInitialValue() also applies to keys that appear only inside a transaction', async (t) => {
+test('the initial value from withInitialValue() also applies to keys that appear only inside a transaction', async (t) => {
   const verdicts = [0, null].map(async (found) => {
     const calls = [steps([{ op: 'get', key: 'x' }], { results: [found] })];
     return (await checkHistory(withInitialValue(operationsOf(historyOf(calls)), 0))).verdict;

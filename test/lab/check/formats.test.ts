@@ -1,6 +1,8 @@
 /**
- * Tests reading histories in the formats that Jepsen and Porcupine write (EDN, JSON, tables and
- * logs). The same operations must get the same verdict in every format. `cas` is compare-and-set.
+ * Tests how the linearizability checker reads histories in the formats that the testing tools
+ * Jepsen and Porcupine write: EDN (Clojure's data notation), JSON, tables and logs. The same
+ * operations must get the same verdict in every format. Each key is a register with the operations
+ * read, write and `cas` (compare-and-set).
  */
 import test from 'ava';
 import { parseEdn } from '../../../src/lab/check/formats/edn.js';
@@ -96,7 +98,7 @@ test('events may be given as an array, and each keeps its line number', async (t
   t.like(operation, { key: '}"', outcome: 'ok', line: 2 });
 });
 
-test('a failed cas implies that the value differed only in a Porcupine log, and only if no error is given', async (t) => {
+test('a failed cas is taken as a value mismatch only if it is in a Porcupine log and names no error', async (t) => {
   const rows = [
     '0 :invoke :write 1',
     '0 :ok :write 1',

@@ -1,6 +1,7 @@
 /**
- * Tests the HTML page that visualizes a checked history. The page draws operations on a timeline,
- * and marks with a dot the point at which each one takes effect in the linearization.
+ * Tests the HTML page that visualizes a history of calls after the linearizability checker has
+ * checked it. The page draws operations on a timeline, and marks with a dot the point at which each
+ * one takes effect. The verdict is `linearizable`, `illegal` (not linearizable) or `unknown`.
  */
 import test from 'ava';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
@@ -136,7 +137,7 @@ test('if the verdict is unknown, the page shows where the check stopped instead 
   t.is(page.text('keys'), 'of 1 key');
 });
 
-test('a whole-store history is drawn as one diagram, which shows what a wrong count should have returned', async (t) => {
+test('a history that spans several keys is drawn as one diagram, which shows what a wrong count() should have returned', async (t) => {
   const recorder = new Recorder().set([0, 1_000], 1);
   const events = recorder.events.map((event) => {
     return event.type === 'ok' ? { ...event, revision: 2 } : event;

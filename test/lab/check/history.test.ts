@@ -1,7 +1,8 @@
 /**
- * Tests parsing and validating a history in balsa's own format, which has one JSON event per line.
- * An operation is an `invoke` event followed by its completion: `ok`, `fail`, or `info` if the
- * outcome is unknown.
+ * Tests how the linearizability checker parses and validates a history (a record of calls) in
+ * balsa's own format, which has one JSON event per line. An operation is an `invoke` event followed
+ * by its completion: `ok`, `fail`, or `info` if the outcome is unknown. A process is a client that
+ * makes one call at a time.
  */
 import test from 'ava';
 import {

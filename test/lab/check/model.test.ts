@@ -1,6 +1,8 @@
 /**
  * Tests `checkCalls()`, which checks a list of calls for linearizability against a model, using the
- * built-in models (append, cas, bank) and custom ones.
+ * built-in models (append, cas, bank) and custom ones. A model is a sequential specification of a
+ * data type. The result of a check is either a valid order of the calls (a linearization) or the
+ * call that fits no order.
  */
 import test from 'ava';
 import { checkCalls } from '../../../src/lab/check/call-check.js';

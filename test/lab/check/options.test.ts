@@ -1,4 +1,7 @@
-/** Tests the `clock` option of `checkCalls`, and the `threads` option of `checkHistory`. */
+/**
+ * Tests two options of the linearizability checker: `clock` in `checkCalls()`, and `threads` in
+ * `checkHistory()`.
+ */
 import test from 'ava';
 import { checkCalls, checkHistory, registerModel } from '../../../src/lab/index.js';
 

@@ -101,7 +101,7 @@ for (const [verdict, cases] of [
   }
 }
 
-test('the verdict blames the retry, and cites the first response', async (t) => {
+test('if a retry returns a different result, the checker blames the retry and cites the first response', async (t) => {
   const { keys } = await checkHistory(operationsOf(historyOf([paid, [pay, { value: 2 }]])));
 
   t.is(keys[0]?.stuck[0]?.line, 3);

@@ -3,7 +3,8 @@
  * reads inside transactions.
  *
  * A fenced write may take effect only while its lock is held. Most titles begin with the expected
- * verdict, where `illegal` means not linearizable.
+ * verdict, where `illegal` means not linearizable. A fingerprint identifies the content of a call,
+ * so that reusing its idempotency key for a different call can be detected.
  */
 import test from 'ava';
 import type { SeenStep } from '../../../src/lab/check/fields.js';

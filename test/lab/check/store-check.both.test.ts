@@ -210,7 +210,7 @@ sized('random histories of a correct store are linearizable @slow', (t) => {
 });
 
 sized(
-  'on small, randomly corrupted histories, checkStore() has no false alarms and misses few errors that brute force finds @slow',
+  'on small, randomly corrupted histories, checkStore() rejects no valid one, and misses few errors that a brute-force search finds @slow',
   (t) => {
     const counts = { agreed: 0, illegal: 0, missed: 0 };
     for (const seed of seedsOf('store histories', { quick: 400, full: 20_000, first: 0 })) {

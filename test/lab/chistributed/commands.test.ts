@@ -1,6 +1,8 @@
 /**
  * Tests the script commands of `balsa chi`, which reimplements the teaching tool chistributed.
- * Their output must match the original's, including its Python error messages.
+ * Their output must match the original's, including its Python error messages. Strict mode disables
+ * the commands that balsa adds. A partition holds messages back until it is removed, and then
+ * either delivers or drops them.
  */
 import test from 'ava';
 import { exception, started, transcribeLines } from './transcript.js';
@@ -231,7 +233,7 @@ test("recover_node removes the node's partition, and delivers messages only on r
   ]);
 });
 
-test('after remove_partition removes the partition of fail_node, the node can be neither recovered nor failed again', async (t) => {
+test('if remove_partition removes the partition that fail_node created, recover_node and fail_node both report an error', async (t) => {
   const { stderr } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -313,7 +315,7 @@ test('show_partitions lists partitions in order of creation, and those of fail_n
   t.is(stdout, `${[...east, ...last, ...east, ...failure, ...last].join('\n')}\n`);
 });
 
-test('a partition without a name is called None, and breaks show_partitions', async (t) => {
+test('as in the original tool, a partition without a name is called None, and makes show_partitions fail', async (t) => {
   const { stdout, stderr } = await transcribeLines([
     'create_partition -p node-1',
     'create_partition -p node-2',

@@ -1,6 +1,7 @@
 /**
  * Tests tab completion at the interactive prompt of `balsa chi`, which reimplements the teaching
- * tool chistributed.
+ * tool chistributed. Strict mode disables the commands that balsa adds. `@` and `@@` are shorthands
+ * for loading a script.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

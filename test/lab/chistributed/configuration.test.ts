@@ -1,6 +1,7 @@
 /**
  * Tests how the list of nodes is read from a YAML configuration file and command-line overrides by
- * `balsa chi`, which reimplements the teaching tool chistributed.
+ * `balsa chi`, which reimplements the teaching tool chistributed. Strict mode accepts only what the
+ * original tool accepts.
  */
 import { join } from 'node:path';
 import test from 'ava';

@@ -1,6 +1,7 @@
 /**
  * Tests the example scripts in examples/chistributed/ by running them on a fake cluster and
- * comparing their output with the `.expected` files.
+ * comparing their output with the `.expected` files. The scripts are for `balsa chi`, which
+ * reimplements the teaching tool chistributed.
  */
 import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

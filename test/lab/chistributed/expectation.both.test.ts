@@ -1,6 +1,7 @@
 /**
- * Tests how the output of a chistributed script is compared with its `.expected` file, in which
- * directives such as `%% any order` and `%% either` allow for variation.
+ * Tests how the output of a script for the teaching tool chistributed is compared with its
+ * `.expected` file. Directives in that file allow for variation: the lines of a `%% any order`
+ * block may come in any order, and a `%% either` block lists alternatives.
  */
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
 import { soak, test } from '../../support/soak.js';

@@ -64,7 +64,7 @@ test('send_msg reports invalid JSON, and names a missing field', async (t) => {
   );
 });
 
-test('a cluster that does not support injected messages reports that in one line', async (t) => {
+test('if the cluster does not support injected messages, send_msg prints an error', async (t) => {
   const { stdout, stderr } = await transcribeLines(
     ['send_msg {"type": "hi", "destination": "node-1"}'],
     { prepare: (cluster) => Object.assign(cluster, { inject: undefined }) },

@@ -138,7 +138,7 @@ test('status prints one line per node', async (t) => {
   );
 });
 
-test('the seed must be a 32-bit unsigned integer, and can be set only before the cluster is created', async (t) => {
+test('the seed command accepts only a 32-bit unsigned integer, and only before the cluster is created', async (t) => {
   const { stdout, stderr } = await transcribeLines([
     'seed -s 7',
     'seed -s 4294967296',
@@ -178,7 +178,7 @@ test('a new delay or loss rate replaces the previous one, and 0 removes it', asy
   ]);
 });
 
-test('a run that only inspects the cluster does not create one', async (t) => {
+test('a script with only status, leader and show_queue does not create a cluster', async (t) => {
   const { stdout, cluster } = await transcribeLines(['status', 'leader', 'show_queue']);
 
   t.is(stdout, 'No node was started.\nLeader: None\nNo messages in message queue.\n');

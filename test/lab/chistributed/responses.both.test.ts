@@ -1,6 +1,6 @@
 /**
  * Tests how responses to `get` and `set` are awaited and printed by `balsa chi`, which reimplements
- * the teaching tool chistributed.
+ * the teaching tool chistributed. With `--wait`, a command blocks until its response arrives.
  */
 import { RaftError } from '../../../src/base/errors.js';
 import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';

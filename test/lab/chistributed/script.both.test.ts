@@ -1,6 +1,7 @@
 /**
  * Tests how script files are loaded, run and interrupted by `balsa chi`, which reimplements the
- * teaching tool chistributed.
+ * teaching tool chistributed. A script includes another with `load` or `@@`. After the script,
+ * commands can be read from interactive input.
  */
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -46,7 +47,7 @@ const unusable: readonly (readonly [string, string | Uint8Array, string])[] = [
 ];
 
 for (const [what, content, said] of unusable) {
-  test(`a script that is ${what} ends the run with status 2 and one line`, async (t) => {
+  test(`a script that is ${what} ends the run with exit status 2 and a one-line error`, async (t) => {
     await using folder = await temporaryFolder();
     const script = await folder.write('bad.chi', content);
 
@@ -257,7 +258,7 @@ test('with interactive input, an unreadable script is reported and the run conti
   t.is(run.exitCode, 0);
 });
 
-test('an interrupt cancels a wait, a --wait, and a blocked read of the input', async (t) => {
+test('SIGINT cancels the wait command, a request with --wait, and a blocked read of the input', async (t) => {
   const forever = new Promise<never>(() => {});
   // Each case has the blocking line, whether the next line is run, and the interactive input.
   const held: readonly (readonly [string, boolean, AsyncIterable<string>?])[] = [

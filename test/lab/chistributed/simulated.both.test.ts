@@ -74,7 +74,7 @@ test('waiting for an hour of virtual time takes only a fraction of that in real 
   t.true(systemClock.nowMs() - beganMs < 3_600_000 / 10);
 });
 
-test('a request without a majority times out, as it does on threads', async (t) => {
+test('a request without a majority times out, as it does on a real cluster', async (t) => {
   const { text } = await run(
     `${startAll}fail_node -n a\nset -n a -k x -v 1 --wait\nrecover_node -n a\nwait -t 2\n` +
       'set -n b -k x -v 2 --wait\nget -n a -k x --wait',

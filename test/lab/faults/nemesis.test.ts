@@ -1,6 +1,8 @@
 /**
  * Tests the nemesis (Jepsen's term for a fault injector), which applies a timed plan of faults to a
- * cluster, and tests how such plans are generated from a seed.
+ * cluster, and tests how such plans are generated from a seed. A fault that cannot be applied at
+ * its planned time is counted as missed. `--nemesis` is the CLI option that selects the kinds of
+ * fault.
  */
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
@@ -218,7 +220,7 @@ test('generated faults target only nodes that exist, for clusters of 1 to 9 node
   }
 });
 
-test('a plan that includes disk-flip faults never shrinks the cluster below its initial size', (t) => {
+test('a plan that includes bit flips on disk never shrinks the cluster below its initial size', (t) => {
   const shrinking = (names: Parameters<typeof drawPlan>[0]['names']): number =>
     drawPlan({ seed: 1, names, durationMs: 200_000, size: 3 }).filter(({ fault }) => {
       if (fault.kind !== 'change') return false;

@@ -27,7 +27,7 @@ test('a partition is described by who is cut off from whom, with the smaller sid
   );
 });
 
-test('each cut is described once, even if no two nodes can reach the same set of peers', (t) => {
+test('each broken link is described once, even if no two nodes can reach the same set of peers', (t) => {
   const ring = [
     { source: 'n1', destination: 'n3' },
     { source: 'n1', destination: 'n4' },

@@ -1,7 +1,8 @@
 /**
  * Tests the workloads that generate histories for the linearizability checker. Each workload must
  * pass on a correct fake store, and must expose the defects that are deliberately built into a
- * faulty one.
+ * faulty one. A workload is a mix of random calls, and a history is the record of those calls and
+ * their results. As in Jepsen, a process is a logical client that makes one call at a time.
  */
 import { Prng } from '../../../src/base/prng.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';

@@ -1,7 +1,8 @@
 /**
  * Tests `dashboard()` over HTTP against a running cluster. The page sends commands (`Order`
  * objects), for example to inject faults, and receives a recording of the cluster as a stream of
- * events.
+ * events. A viewer is an open page. Demo clients are clients that the dashboard runs to generate
+ * load.
  */
 import type { Cluster } from '../../../src/index.js';
 import { dashboard } from '../../../src/lab/live/index.js';
@@ -42,7 +43,7 @@ function stateOf(cluster: Cluster, node: string): string | undefined {
 }
 
 test.serial(
-  'each dashboard command is executed, and its response is a sentence @slow',
+  'each dashboard command is executed, and responds with a sentence that describes the result @slow',
   async (t) => {
     await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
     await using page = await dashboard(cluster);
@@ -130,7 +131,7 @@ test.serial(
 );
 
 soak(
-  'a node that reuses the name of one whose addition was aborted appears in the recording again',
+  'if adding a node is aborted and then repeated with the same name, the node appears in the recording again',
   async (t) => {
     await using cluster = await steadyCluster({ size: 1 });
     await using page = await dashboard(cluster);

@@ -1,4 +1,7 @@
-/** Tests the dashboard's linearizability check of the calls that its demo clients have made. */
+/**
+ * Tests the dashboard's linearizability check of the calls that its demo clients have made. Demo
+ * clients are the clients that the dashboard runs to generate load.
+ */
 import test from 'ava';
 import { DemoClients } from '../../../src/lab/live/demo-clients.js';
 import { verdictText } from '../../../src/lab/recording/headline.js';

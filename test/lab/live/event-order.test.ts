@@ -1,6 +1,7 @@
 /**
  * Tests that the dashboard's recording of a cluster lists each fault before the election that it
- * caused.
+ * caused. The recording is the stream of events that the page displays, and is built partly by
+ * polling the cluster's status.
  */
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';

@@ -159,7 +159,7 @@ test('each of two dashboards undoes only its own faults on the same node', async
   t.deepEqual([statusOf(one).state, cluster.faults.length], ['running', 0]);
 });
 
-test('faults are undone even if the host process lacks the undo call, as in 0.7.0', async (t) => {
+test('an attached dashboard undoes its faults even if the application runs 0.7.0, which lacks the undo request', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await steadyCluster({ size: 3, threads: 0, dataDir });
   const connect = async () => {

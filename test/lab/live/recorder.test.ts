@@ -1,6 +1,7 @@
 /**
  * Tests `recordCluster()`, which turns the activity of a running cluster into the recording (a
- * stream of events) that the dashboard displays.
+ * stream of events) that the dashboard displays. In slow motion, the cluster delays every message
+ * so that it can be followed on the page.
  */
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
@@ -141,7 +142,7 @@ test.serial('a disk fault appears in the recording until it is healed @slow', as
 });
 
 test.serial(
-  'a recorder unsubscribes from the diagnostics channel when it is disposed or its cluster closes',
+  'a recorder stops tracing calls through diagnostics_channel when it is disposed or its cluster closes',
   async (t) => {
     const cluster = await steadyCluster({ size: 1 });
     const { start, asyncEnd } = tracingChannel('balsa:call');
@@ -160,7 +161,7 @@ test.serial(
 );
 
 test.serial(
-  'writesServed counts an atomic commit as one write, and does not count a log replay',
+  'the writesServed counter in status() counts an atomic commit as one write, and ignores writes that are replayed from the log',
   async (t) => {
     await using cluster = await createCluster({ size: 1, threads: 0 });
     const served = (): number => cluster.status().nodes[0].writesServed;

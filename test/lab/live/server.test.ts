@@ -93,7 +93,7 @@ test('other paths, other methods and oversized bodies are rejected', async (t) =
   t.deepEqual(orders, []);
 });
 
-test("the response headers allow only the page's own script, and forbid framing and sending a referrer", async (t) => {
+test("the response headers allow only the page's own script, and forbid embedding it in a frame and sending a referrer", async (t) => {
   const { url } = await serve(t);
 
   const { headers } = await ask(url);
@@ -107,7 +107,7 @@ test("the response headers allow only the page's own script, and forbid framing 
   t.is(headers['access-control-allow-origin'], undefined);
 });
 
-test('a viewer that reads the event stream too slowly is disconnected and unsubscribed @slow', async (t) => {
+test('a page that reads the event stream too slowly is disconnected and unsubscribed @slow', async (t) => {
   let viewer: Viewer | undefined;
   let ends = 0;
   const end = (): void => {

@@ -1,6 +1,7 @@
 /**
  * Tests the server side of the dashboard's store view: the queries for keys, locks, queues and
- * caches, and the commands that change them.
+ * caches, and the commands that change them. Idempotency records are the stored results of calls
+ * with `once`.
  */
 import { once } from 'node:events';
 import { openCache } from '../../../src/features/cache/index.js';
@@ -260,7 +261,7 @@ test.serial(
   },
 );
 
-test.serial('with write access, a page can change data but cannot inject a fault', async (t) => {
+test.serial("with access: 'write', a page can change data but cannot inject a fault", async (t) => {
   const { cluster } = await open(t);
   const page = storeClient((await dashboard(cluster, { access: 'write' })).url);
 
@@ -272,7 +273,7 @@ test.serial('with write access, a page can change data but cannot inject a fault
   t.like(await page.order({ order: 'delete-key', key: 'k' }), { isDone: true });
 });
 
-test("Growth reports a counter's increase over about the last minute, and starts over after a reset", (t) => {
+test('the Growth helper reports how much a counter rose in about the last minute, and starts over if the counter is reset', (t) => {
   const growth = new Growth();
   const samples = [
     [0, 10],

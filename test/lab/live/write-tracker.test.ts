@@ -24,7 +24,7 @@ async function openConsole(t: ExecutionContext) {
   return { cluster, viewer, run };
 }
 
-test('a write is located in a log entry that batches it with other commands', async (t) => {
+test("the dashboard finds a write's log entry even if the entry also contains other commands", async (t) => {
   const { cluster, viewer, run } = await openConsole(t);
 
   for (const line of ['set é 1', 'increment é', 'delete é']) {

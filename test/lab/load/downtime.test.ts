@@ -1,6 +1,7 @@
 /**
  * Tests how the load generator measures downtime, which is the longest period in which writes were
- * attempted but none succeeded.
+ * attempted but none succeeded. `WriteGaps` records the waits of one client, and `downtimeOf()`
+ * combines those of all clients.
  */
 import test from 'ava';
 import fc from 'fast-check';

@@ -3,7 +3,8 @@
  * (`verifyLoad()`).
  *
  * A closed loop keeps a fixed number of calls in flight, while an open loop starts calls at a fixed
- * rate. A ghost is a write that was rejected but stored anyway.
+ * rate. A ghost is a write that was rejected but stored anyway. The write record lists the writes
+ * that a load made, for `verifyLoad()`. A timeline reports the results for each interval of a run.
  */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -203,7 +204,7 @@ test('the pause between the calls of a slow open loop does not count as latency'
   t.true(summarizeLatencies([latencies]).max <= 2_000);
 });
 
-test('with slackMs: 0, an open loop includes the delay of its own timer in the latency', async (t) => {
+test('with slackMs: 0, which allows no timer lateness, an open loop counts the delay of its own timer as latency', async (t) => {
   const p90Of = async (options: Options): Promise<number> => {
     await using cluster = new FakeCluster();
     const { latencies } = await finish(cluster, start(cluster, { rate: 2_000, ...options }));
@@ -295,7 +296,7 @@ test('verifyLoad() reports a rejected write that was stored as a ghost', async (
   t.like(await verify(cluster, report), { ghosts: 1, lost: 0, samples: ['key0'] });
 });
 
-test('concurrent loads on the same keys pass verification together, but not individually', async (t) => {
+test('the write records of two loads on the same keys pass verifyLoad() together, but one alone shows lost writes', async (t) => {
   await using cluster = new FakeCluster();
   const loads = [1, 2].map((loadId) => start(cluster, { outstanding: 16, keys: 10, loadId }));
 
@@ -418,7 +419,7 @@ for (const outstanding of [2, 1_000]) {
   });
 }
 
-test("a timeline files a call's latency under its due time, and its throughput under its response time", (t) => {
+test("a timeline counts a call's latency in the interval when it was due, and its throughput in the interval when it completed", (t) => {
   const threads = [1_000, 2_000].map((startMs) => {
     const counts = emptyTimeline(startMs, 0.15);
     countWait(counts, startMs + 10, startMs + 110, 1);
@@ -436,7 +437,7 @@ test("a timeline files a call's latency under its due time, and its throughput u
   t.true(steps[0].latencyMicros.p50 >= 100_000 && steps[0].latencyMicros.max <= 102_000);
 });
 
-test('Zipf keys are drawn in proportion to 1 / rank', async (t) => {
+test('with the zipf option, keys are chosen in proportion to 1 / rank', async (t) => {
   const drawn = { key0: 0, key1: 0, key2: 0 };
   const customCall = async (key: string) => drawn[key]++;
 

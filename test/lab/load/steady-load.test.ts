@@ -1,6 +1,7 @@
 /**
  * Tests `SteadyLoad`, which writes continuously in the background of a benchmark, so that the
- * benchmark can measure interruptions and verify afterwards that no write was lost.
+ * benchmark can measure interruptions and verify afterwards that no write was lost. A ghost is a
+ * write that was rejected but stored anyway.
  */
 import test from 'ava';
 import type { Store, Value } from '../../../src/api/store.js';
@@ -71,7 +72,7 @@ function hesitant(): { store: Store; answers: ((result: { index: number }) => vo
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('an acknowledgement counts only for a write sent after nextAcknowledged() was called', async (t) => {
+test('nextAcknowledged() resolves only for a write that was sent after it was called', async (t) => {
   const { store, answers } = hesitant();
   using load = new SteadyLoad({ store, rate: 1_000, signal });
   while (answers.length === 0) await turn();

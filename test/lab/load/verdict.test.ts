@@ -4,7 +4,7 @@ import { RaftError } from '../../../src/base/errors.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
 import { verifyRun } from '../../../src/lab/load/verdict.js';
 
-test('nodes that need a minute to compute the digest of a large store are not reported as diverged', async (t) => {
+test('nodes that need a minute to hash the data of a large store are not reported as having different data', async (t) => {
   const waitForConverged = async ({ timeoutMs = 10_000 }) => {
     if (timeoutMs < 60_000) throw new RaftError('RAFT_TIMEOUT', 'gave up');
   };

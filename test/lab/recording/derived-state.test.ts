@@ -1,6 +1,7 @@
 /**
  * Tests what the dashboard derives from a scene (the recorded state of a cluster at one moment):
- * which part of each log to show, the progress of a write, and vote counts.
+ * which part of each log to show, the progress of a write, and vote counts. A recording contains
+ * only the last few entries (the tail) of each node's log.
  */
 import test from 'ava';
 import { allVoting } from '../../../src/lab/recording/members.js';
@@ -49,7 +50,7 @@ test('logs that grow slowly enough to read are shown as recorded', (t) => {
   t.is(steadyLogs(projector, scene), scene.logs);
 });
 
-test('an entry older than the recorded log tails is attributed only to nodes that must have it', (t) => {
+test("if a write's entry is older than the recorded log tails, it is shown only on the nodes that are certain to have it", (t) => {
   const entry = { index: 5, term: 1 };
   const holdersIf = (outcome: string) => {
     const events = [

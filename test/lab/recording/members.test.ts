@@ -1,6 +1,7 @@
 /**
  * Tests how the dashboard shows membership changes in a recording, including the joint consensus
- * phase, in which both the old and the new voters must agree.
+ * phase, in which both the old and the new voters must agree. A recording is the stream of cluster
+ * events that the dashboard displays.
  */
 import test from 'ava';
 import { headline, subline } from '../../../src/lab/recording/headline.js';
@@ -68,7 +69,7 @@ test('a joint phase that is rolled back is reported, and so is one that was not 
   ]);
 });
 
-test("the headline's quorum count ignores learners, and checks old and new voters separately", (t) => {
+test('the page\'s "No quorum" headline ignores learners, and counts old and new voters separately', (t) => {
   const sceneWith = (at: number, down: readonly string[]) => {
     const crashes = down.map((id) => nodeAt(at, id, { state: 'down' }));
     const events = replacement().filter((event) => event.at <= at);

@@ -1,4 +1,7 @@
-/** Tests how the dashboard formats durations, moments in a recording and timestamps. */
+/**
+ * Tests how the dashboard formats durations, timestamps, and times within a recording of a
+ * cluster's activity.
+ */
 import test from 'ava';
 import {
   clockText,

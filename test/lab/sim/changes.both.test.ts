@@ -1,6 +1,8 @@
 /**
  * Tests membership changes in the deterministic simulator, while other faults are injected. Each
- * seed generates one scenario of operations and faults.
+ * seed generates one scenario of operations and faults. `balsa sim --changes` adds membership
+ * changes to every scenario. A run's trace is the list of all its events. Shrinking a failed
+ * scenario reduces it to a minimal one that still fails.
  */
 
 import { Prng } from '../../../src/base/prng.js';
@@ -35,7 +37,7 @@ test('one in twelve ordinary seeds includes membership changes, and with --chang
 });
 
 soak(
-  'a scenario with membership changes produces the same trace again when it is recorded',
+  'a scenario with membership changes produces the same trace whether or not it is recorded for the dashboard',
   async (t) => {
     const { violation, digest, counts, history } = await runScenario(changing(1));
     const recorded = await recordScenario(1, JSON.parse(JSON.stringify(changing(1))));
@@ -57,7 +59,7 @@ soak(
 );
 
 soak(
-  'the first seeds with membership changes violate no invariant, and cover rollbacks, power loss and snapshots',
+  'scenarios with membership changes violate no invariant, and together cover rollbacks, power loss and snapshots',
   async (t) => {
     const missing = new Set([
       'change committed',
@@ -101,7 +103,7 @@ function downAndUp(seed: number): Scenario {
 }
 
 sized(
-  'a cluster that shrinks from five nodes to one and grows back, with crashes at every step, stays linearizable @slow',
+  'a cluster that is resized from five nodes to one and back, with crashes at every step, stays linearizable @slow',
   async (t) => {
     for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
       t.timeout(hangMs);

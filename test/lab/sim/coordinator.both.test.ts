@@ -1,6 +1,7 @@
 /**
  * Tests the coordinator, which carries out a cluster's membership changes, by running its real code
- * in the deterministic simulator.
+ * in the deterministic simulator. Each seed generates a scenario of changes and faults, and a run's
+ * trace is the list of all its events.
  */
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
@@ -11,7 +12,7 @@ import { seedsOf } from '../../support/seeds.js';
 const run = (seed: number) => runScenario(drawScenario(seed, { coordinator: true }));
 
 test.serial(
-  'membership changes violate no invariant while their coordinator is killed, frozen or faced with failing nodes @slow',
+  'membership changes violate no invariant when the coordinator is killed or frozen, or nodes fail @slow',
   async (t) => {
     const reached = new Set<string>();
 

@@ -1,6 +1,7 @@
 /**
  * Tests that the simulator is deterministic: a scenario always produces the same trace of events,
- * which is compared directly or by its digest.
+ * which is compared directly or by its digest. A scenario is a list of operations and faults that
+ * is generated from a seed.
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

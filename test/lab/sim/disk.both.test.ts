@@ -1,6 +1,7 @@
 /**
  * Tests the simulator's simple `Disk`, which delays syncs in virtual time and can lose unsynced
- * writes in a crash. It must also pass the storage conformance suite.
+ * writes in a crash. It must also pass the conformance tests that every implementation of a node's
+ * log storage has to pass.
  */
 import test from 'ava';
 import { MemoryDisk as Disk } from '../../../src/lab/sim/disk/disk.js';

@@ -1,7 +1,7 @@
 /**
  * Tests the simulation of the experiment in Figure 16 of the Raft paper, in which the leader of
  * five nodes crashes and the time until a new one is elected is measured. The results are compared
- * with values that can be derived by hand.
+ * with values that can be derived by hand. A trial is one crash and the elections that follow it.
  */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -65,7 +65,7 @@ test('nodes that time out while a candidate persists its vote split the vote', (
   t.true(splitVotes(4) > 0);
 });
 
-test('the simulated disk completes writes in order, and an empty batch waits for earlier ones', (t) => {
+test('the simulated disk completes writes in order, and a request with nothing to write still waits for earlier writes', (t) => {
   const disk = new Disk(() => 4);
   const batches = [{ hardState: { currentTerm: 2 } }, {}, { entries: [{ index: 1, term: 2 }] }];
   for (const [at, content] of batches.entries()) {

@@ -1,6 +1,10 @@
 /**
- * Tests simulator seeds that once exposed a bug, as regression tests. Each seed must now run
- * without violating an invariant, and its title describes the situation that it covers.
+ * Tests simulator seeds that once exposed a bug, as regression tests. A seed determines the
+ * operations and faults (the scenario) of a simulated run. Each must run without violating an
+ * invariant, and its title describes the situation that it covers.
+ *
+ * A session is the record that nodes keep of a client's recent writes, and `error.settle()` uses it
+ * to find out whether a failed write was applied.
  */
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
@@ -40,14 +44,14 @@ test.serial(
 );
 
 test.serial(
-  'seed 802248: responses that are waiting to be settled fit into a snapshot',
+  'seed 802248: the responses that nodes keep for settle() fit into a snapshot',
   async (t) => {
     t.is((await runScenario(drawScenario(802_248))).violation, undefined);
   },
 );
 
 test.serial(
-  'every scenario that detects a mutant in the mutation tests passes on the unmodified code',
+  'every scenario that the mutation tests use to detect an injected bug passes on the unmodified code',
   async (t) => {
     for (const { id, scenario } of mutants) {
       if (scenario !== undefined) t.is((await runScenario(scenario)).violation, undefined, id);

@@ -1,6 +1,7 @@
 /**
  * Tests that simulated elections match Ongaro's measurements of the downtime after a leader crash,
- * from Figure 16 of the Raft paper.
+ * from Figure 16 of the Raft paper. `largestGap()` measures how far the simulated distribution is
+ * from the measured one.
  */
 import test from 'ava';
 import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
@@ -20,7 +21,7 @@ for (const range of ['12–24', '50–100', '150–175'] as const) {
   });
 }
 
-test('largestGap() measures deviations from the quantiles in both directions, and includes abandoned trials', (t) => {
+test('largestGap() measures deviations in both directions, and counts trials in which no leader was elected', (t) => {
   const median = [{ percentile: 50, ms: 20 }];
   const never = Number.POSITIVE_INFINITY;
 

@@ -1,7 +1,8 @@
 /**
  * Tests the simulator's `FileDisk`, which runs the real write-ahead log on a simulated file system
  * with faults. It compares what a node recovers with a `StorageSummary` of what the node wrote, and
- * reports any unexplained difference as a violation.
+ * reports any unexplained difference as a violation. `SummaryHistory` keeps the summaries of the
+ * last few syncs, and `isExpectedError()` tells whether an injected fault explains an error.
  */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -97,7 +98,7 @@ test('synced entries survive a power failure at any disk operation', (t) => {
   }
 });
 
-test('opening a lost directory fails with RAFT_STORAGE_LOST, which counts as an expected error', (t) => {
+test('opening a lost directory fails with RAFT_STORAGE_LOST, which isExpectedError() accepts', (t) => {
   const { disk } = createDisk();
   write(disk.open(), 1, 3);
   disk.crash();
@@ -142,7 +143,7 @@ test('corrupting a log that ends with an unsynced write does not cause a false v
   }
 });
 
-test('a storage error is allowed from a failing disk, but not from a healthy one', (t) => {
+test('isExpectedError() accepts a storage error from a failing disk, but not from a healthy one', (t) => {
   const { disk } = createDisk();
   const storage = disk.open();
   const error = Object.assign(new Error('any'), { code: 'RAFT_STORAGE_FAILED' });
@@ -166,7 +167,7 @@ test('takeStalledMs() returns the time for which the disk stalled, and then rese
   t.is(disk.takeStalledMs(), 0);
 });
 
-test('SummaryHistory matches the state of a few syncs ago, but not older states', (t) => {
+test('SummaryHistory accepts a recovered state from a few syncs ago, but not an older one', (t) => {
   const history = new SummaryHistory();
   for (let index = 1; index <= 9; index += 1) {
     history.write((mirror) => mirror.append([makeEntry(index, 1, 8)]));

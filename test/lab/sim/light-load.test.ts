@@ -1,7 +1,8 @@
 /**
  * Tests a simulated cluster under light load. An idle cluster sleeps (stops sending heartbeats)
  * between writes, and a client whose call is slow sets a "waiting" flag to wake it. Sleeping must
- * neither hide a failed leader nor cause needless elections.
+ * neither hide a failed leader nor cause needless elections. Nodes measure time in ticks. A stalled
+ * node stops running without the others being told, whereas a pause is announced.
  */
 import test, { type ExecutionContext } from 'ava';
 import type { SimNode } from '../../../src/lab/sim/node.js';
@@ -104,7 +105,7 @@ for (const [how, hurt] of Object.entries({
     store.set('k', 'new', { timeoutMs: 2 }).catch(() => {});
   },
 })) {
-  test(`a sleeping leader that ${how} is replaced by a new term within the election timeout`, async (t) => {
+  test(`if a sleeping leader ${how}, a new term starts within the election timeout`, async (t) => {
     for (const seed of seeds) {
       const cluster = await asleep(t, { seed });
       await cluster.pass(40 * seed);
@@ -119,7 +120,7 @@ for (const [how, hurt] of Object.entries({
 }
 
 for (const heartbeatTicks of [1, 2, 3]) {
-  test(`with a heartbeat of ${heartbeatTicks} ticks, a stalled sleeping leader is challenged within the election timeout plus one heartbeat`, async (t) => {
+  test(`with a heartbeat of ${heartbeatTicks} ticks, a new term starts within the election timeout plus one heartbeat if a sleeping leader stalls`, async (t) => {
     const timers = { heartbeatTicks, electionTicksMin: 6, electionTicksMax: 7 };
     for (const seed of seeds) {
       const { store, pass, leader, term } = await asleep(t, { seed, timers });
@@ -135,7 +136,7 @@ for (const heartbeatTicks of [1, 2, 3]) {
   });
 }
 
-test('a leader that was replaced while asleep does not serve a stale lease read', async (t) => {
+test("a leader that was replaced while asleep does not return stale data to a read with the consistency 'lease'", async (t) => {
   for (const seed of seeds) {
     const { store, pass, leader } = await asleep(t, { seed });
     t.not(leader.booted.raft.leaseReadIndex(), undefined);

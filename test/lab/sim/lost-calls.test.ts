@@ -1,6 +1,8 @@
 /**
  * Tests `lostCalls()`, the simulator's check for calls that ended with an unknown outcome, or whose
- * client session was dropped, without a fault or limit that explains it.
+ * client session was dropped, without a fault or limit that explains it. A session is the record
+ * that nodes keep of a client's recent writes. Some simulated runs deliberately allow very few
+ * sessions.
  */
 import test from 'ava';
 import { lostCalls } from '../../../src/lab/sim/checks/lost-calls.js';

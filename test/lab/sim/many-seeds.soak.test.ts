@@ -1,5 +1,7 @@
 /**
  * Tests many randomly generated fault scenarios in the deterministic simulator, using all cores.
+ * Each scenario is generated from a seed, and the simulator checks Raft's and the store's
+ * invariants while it runs.
  */
 import { availableParallelism } from 'node:os';
 import test from 'ava';
@@ -12,7 +14,7 @@ import { seedsOf } from '../../support/seeds.js';
 const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
 
 test.serial(
-  'new and previously failing seeds violate no invariant, stay linearizable and make progress',
+  'scenarios from new seeds and from seeds that once failed violate no invariant, stay linearizable and commit writes',
   async (t) => {
     const threads = availableParallelism();
     const pool = new Piscina({

@@ -1,6 +1,7 @@
 /**
- * Tests membership changes step by step, on real replicas in virtual time. References such as
- * "openraft #808" are bug reports from other projects, whose situations the tests reproduce.
+ * Tests membership changes step by step, on the real node code in virtual time. Voters count toward
+ * the quorum, while learners only receive the log. References such as "openraft #808" are bug
+ * reports from other projects, whose situations the tests reproduce.
  */
 import type { ExecutionContext } from 'ava';
 import { Caller } from '../../../src/lab/faults/caller.js';
@@ -156,7 +157,7 @@ test.serial(
 );
 
 test.serial(
-  'a new node reuses the slot and actor id of a removed node, but gets a new name',
+  'a new node reuses the internal ids of a removed node, but gets a new name',
   async (t) => {
     const { world, agree, answer, change } = await start(t, 3);
     await answer(world.set('k', 1, {}));
@@ -172,7 +173,7 @@ test.serial(
 );
 
 test.serial(
-  "settle() checks the write's own named session, even after the node that it was sent to is removed",
+  'settle() reports a write with once: { session } as not applied, after the crashed node that it was sent to is removed',
   async (t) => {
     const { world, agree, answer, change } = await start(t, 3);
     await answer(world.set('other', 1, {}));

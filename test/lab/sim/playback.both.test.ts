@@ -131,30 +131,36 @@ test('a run with a crash and a leadership transfer replays identically, and alte
   t.true((departed?.line ?? 0) >= (lines[at]?.line ?? 0));
 });
 
-soak('playback reports a loop iteration whose result or sent messages differ', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
-  await record(directory);
-  const lines = await linesOf(directory);
-  const position = lines.findIndex(({ record: logged }) => {
-    return logged.kind === 'turn' && logged.attempts.length > 0;
-  });
-  const alter = async (change: Partial<InputRecord>): Promise<string> => {
-    const altered = lines.map((line, at) => {
-      return at === position
-        ? { ...line, record: { ...line.record, ...change } as InputRecord }
-        : line;
+soak(
+  "playback reports a step at which a node's state or sent messages differ from the recorded ones",
+  async (t) => {
+    const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
+    t.teardown(() => rm(directory, { recursive: true, force: true }));
+    await record(directory);
+    const lines = await linesOf(directory);
+    const position = lines.findIndex(({ record: logged }) => {
+      return logged.kind === 'turn' && logged.attempts.length > 0;
     });
-    return (await playBack(altered)).departure?.text ?? '';
-  };
+    const alter = async (change: Partial<InputRecord>): Promise<string> => {
+      const altered = lines.map((line, at) => {
+        return at === position
+          ? { ...line, record: { ...line.record, ...change } as InputRecord }
+          : line;
+      });
+      return (await playBack(altered)).departure?.text ?? '';
+    };
 
-  t.regex(
-    await alter({ state: '9 leader n1 9 9 9' }),
-    /^The node's state is '.*' in playback, but was '9 leader n1 9 9 9' when recorded\.$/s,
-  );
-  t.regex(await alter({ attempts: '' }), /^The node sent more messages in playback/);
-  t.regex(await alter({ attempts: '.'.repeat(500) }), /^The node sent fewer messages in playback/);
-});
+    t.regex(
+      await alter({ state: '9 leader n1 9 9 9' }),
+      /^The node's state is '.*' in playback, but was '9 leader n1 9 9 9' when recorded\.$/s,
+    );
+    t.regex(await alter({ attempts: '' }), /^The node sent more messages in playback/);
+    t.regex(
+      await alter({ attempts: '.'.repeat(500) }),
+      /^The node sent fewer messages in playback/,
+    );
+  },
+);
 
 const damages: readonly (readonly [string, (text: string) => string, RegExp])[] = [
   ['a letter altered', (text) => text.replace(/"ticks":\d/, '"ticks":x'), /Line \d+ .*is damaged/],

@@ -1,6 +1,6 @@
 /**
  * Tests that a simulated cluster on disk stays consistent through power failures and silent data
- * corruption.
+ * corruption. "Pitfall N" refers to a row of the table in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import type { FaultSpec } from '../../../src/lab/faults/fault.js';

@@ -1,6 +1,7 @@
 /**
  * Tests `recordScenario()`, which runs a simulator scenario and produces a recording of it for the
- * dashboard.
+ * dashboard. A scenario is a list of operations and faults generated from a seed, and its trace is
+ * the list of all events in the run.
  */
 import { MemberNarrator } from '../../../src/lab/recording/members.js';
 import { Projector } from '../../../src/lab/recording/scene.js';

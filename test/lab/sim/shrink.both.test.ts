@@ -1,6 +1,7 @@
 /**
  * Tests shrinking, which reduces a failed simulator scenario to a minimal one that violates the
- * same invariant, and tests the regression test and timeline that are generated from the result.
+ * same invariant, and tests the regression test and timeline that are generated from the result. A
+ * scenario is a list of calls, faults and options, and a timeline is a readable listing of its run.
  */
 import { existsSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
@@ -61,7 +62,7 @@ test('shrinking removes the calls, faults, nodes and clients that the failure do
   t.true((shrunk?.scenario.safetyMs ?? 0) <= drawn.safetyMs);
 });
 
-test('shrinking keeps the small limit that causes the failure, and the limit that it depends on', async (t) => {
+test('if a lowered internal limit causes the failure, shrinking keeps it and the limit that it depends on, and drops the others', async (t) => {
   const { options, ...drawn } = drawScenario(1);
   const needed = { reportWindowBytes: 200, confirmBytes: 50 };
   const bounds = { pageLooksMax: 1, ...needed, batchMax: 2 };

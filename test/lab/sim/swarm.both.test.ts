@@ -121,7 +121,7 @@ test('400 seeds generate every kind of fault, partition, cluster size and operat
   t.true(scenarios.some(({ clockRates }) => clockRates.some((rate) => rate !== 1)));
 });
 
-test('silent corruption and data loss affect only a minority of disks, and never coincide with an absent node', (t) => {
+test('generated scenarios corrupt or lose only a minority of disks, and only if all nodes are present', (t) => {
   let seen = 0;
   for (const { seed, nodes, absent, faults } of scenarios) {
     const harmed = faults.flatMap(({ fault }) => {
@@ -149,7 +149,7 @@ test('all values in a scenario are distinct, so a read identifies the write that
   }
 });
 
-test('in scenarios with lease reads, clock drift stays within the configured limit and no clock jumps back', (t) => {
+test('in scenarios that read under a leader lease, clock drift stays within the configured limit and no clock jumps back', (t) => {
   for (const { seed, operations, clockRates, options, faults } of scenarios) {
     if (!operations.some(({ consistency }) => consistency === 'lease')) continue;
     const fastest = Math.max(...clockRates);

@@ -1,6 +1,9 @@
 /**
- * Tests the simulator's transport and clocks. Messages travel as frames on two lanes of limited
- * capacity, `control` and `bulk`. A node gets a new incarnation number each time it restarts.
+ * Tests the simulator's transport and clocks. A frame is one encoded message. Each link between two
+ * nodes has two queues (lanes) of limited capacity, `control` and `bulk`, and the receiver reads
+ * frames from its inbox. A node gets a new incarnation number each time it restarts.
+ *
+ * "Pitfall N" refers to a row of the table in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import type { SimFrame } from '../../../src/lab/sim/inbox.js';
@@ -156,7 +159,7 @@ test('an empty lane accepts one frame even if it exceeds the capacity', (t) => {
   t.false(wiring.wire(1, 100).send('control', 1, Buffer.alloc(1), 0));
 });
 
-test('an inbox delivers control frames first, and keeps bulk frames from a held sender until it is released', (t) => {
+test("an inbox delivers control frames first, and withholds a sender's bulk frames between hold() and unhold()", (t) => {
   const bench = createBench();
   const inbox = new Inbox();
   bench.wiring.wire(1, 2).send('bulk', 1, Buffer.alloc(8), 0);

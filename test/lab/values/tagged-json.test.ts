@@ -1,4 +1,8 @@
-/** Tests the JSON form in which the command line and the dashboard print and accept values. */
+/**
+ * Tests the JSON form in which the command line and the dashboard print and accept values. Types
+ * that JSON lacks, such as BigInt, are written as objects with a `$balsa` tag. A codec (`balsa`,
+ * `json` or `bytes`) determines how the store encodes values.
+ */
 import test from 'ava';
 import { codecs } from '../../../src/api/codec.js';
 import { parseTagged } from '../../../src/lab/values/tagged-values.js';

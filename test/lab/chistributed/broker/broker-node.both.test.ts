@@ -1,6 +1,8 @@
 /**
  * Tests balsa's node for chistributed, a teaching tool whose broker relays JSON messages between
- * nodes. The broker is simulated, in virtual time.
+ * nodes. The broker is simulated, in virtual time. A node joins by answering the broker's `hello`
+ * with `helloResponse`, which the broker acknowledges. Clients then send it `get` and `set`
+ * requests.
  */
 import type { RecordFields } from '../../../../src/replica/records/message-record.js';
 import { sized, soak, test, times } from '../../../support/soak.js';

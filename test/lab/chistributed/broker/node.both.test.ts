@@ -96,7 +96,7 @@ test.serial(
 );
 
 soak(
-  'a request whose frames are interleaved with another message gets one response, and one for another node is ignored',
+  'a request gets exactly one response even if ZeroMQ interleaves it with another message, and a request for another node is ignored',
   async (t) => {
     await using broker = await Broker.open(['a', 'b']);
     const unknown = ['--role', 'leader', '-x', '--data=7', 'word', '--', '--'];
