@@ -1,7 +1,8 @@
 /**
- * Describes the application callbacks that `nesting.ts` tracks: those of a transaction, of
- * `withLock` and of a cache's `getOrLoad`. The queue and the cache also use these interfaces to
- * take part in a transaction, possibly from another copy of the package.
+ * Types that describe a running application callback (an _activity_): that of a transaction, of
+ * `withLock` or of a cache's `getOrLoad`. A store call behaves differently inside such a callback,
+ * so `nesting.ts` finds the activities that enclose each call. The queue and the cache also use
+ * these interfaces to take part in a transaction, possibly from another copy of the package.
  */
 import type { Page, PageQuery } from './operation.js';
 import type { Lock } from './store.js';

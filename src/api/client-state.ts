@@ -1,6 +1,7 @@
 /**
  * The state that all handles of one store client share, and the settings from which it is built.
- * The _engine_ (balsa's own cluster or etcd) passes these settings to `StoreMethods`.
+ * The _engine_ (balsa's own cluster or etcd) passes these settings to `StoreMethods`. A _handle_ is
+ * a store object that can be closed separately from the client's other handles.
  */
 import type { Clock } from '../base/time/clock.js';
 import { Contention } from './contention.js';

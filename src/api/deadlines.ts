@@ -1,6 +1,6 @@
 /**
  * Interrupts a store's transactions when they time out, their signal is aborted, or the store is
- * closed.
+ * closed. A _deadline_ tracks these three conditions for one transaction.
  *
  * Nearly all transactions finish first, and a timer and a close listener for each would be a large
  * part of their cost. The deadlines are therefore kept in linked lists that share one listener for

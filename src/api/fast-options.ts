@@ -1,6 +1,7 @@
 /**
- * Hand-written validation of the common options of reads and `set`, which must give the same result
- * as the general validators in `method-options.ts`.
+ * A fast path for validating the common options of store reads and `set`. The general validators in
+ * `method-options.ts` take longer than a read from shared memory, so the usual cases are checked
+ * directly here. Both paths must give the same result.
  */
 
 import { isPlain } from '../base/options/fields.js';

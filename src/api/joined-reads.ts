@@ -1,7 +1,8 @@
 /**
  * Prevents lost updates when a transaction's callback reads through the store instead of `tx`
- * (`outside-calls.ts`). Such reads _join_ the current run (attempt) of the callback: if the run
- * writes anything, its commit checks them like the reads through `tx`.
+ * (`outside-calls.ts`). The callback could otherwise compute a write from a value that changes
+ * before the commit. Such reads therefore _join_ the current run (attempt) of the callback: if the
+ * run writes anything, its commit checks that they are unchanged, like the reads through `tx`.
  *
  * The store does not report at which revision it read a key. Each key is therefore recorded with a
  * revision that the store had already reached. If the key is unchanged from then until the commit,

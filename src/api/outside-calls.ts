@@ -1,7 +1,8 @@
 /**
- * Handles calls that a callback makes on the store instead of on its `tx` or `locked` argument. Each
- * client has one `OutsideCalls`, which its methods consult while a callback may be on the stack.
- * Inside a transaction:
+ * Handles calls that a callback makes on the store instead of on its `tx` or `locked` argument.
+ * Left alone, such a call would bypass the transaction's conflict check or the lock. Each client
+ * has one `OutsideCalls`, which its methods consult while a callback may be on the stack. Inside a
+ * transaction:
  *
  * - A read returns the committed data as usual, and _joins_ the transaction: the commit checks that
  *   the data is unchanged (`joined-reads.ts`).

@@ -9,9 +9,9 @@
  *     bob   |-------------|
  *     run        |--------|            the next key is read at the end of this interval
  *
- * This lets a run use values that the client already has, from a failed commit or from another
- * transaction (`key-locks.ts`), if their intervals overlap its own. It is not known how long a
- * range has been unchanged, so a range read narrows the interval to a single revision.
+ * A run can thus use a value that the client already has, from a failed commit or from another
+ * transaction (`key-locks.ts`), if the value's interval overlaps the run's. It is not known how
+ * long a range has been unchanged, so a range read narrows the interval to a single revision.
  */
 import { isRaftError } from '../base/errors.js';
 import type { CheckedCall, ReadCall } from './call-options.js';

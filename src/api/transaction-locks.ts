@@ -1,8 +1,12 @@
 /**
  * Reduces conflicts among the transactions of one client, using its in-memory key locks
- * (`key-locks.ts`). When a run (attempt) of a callback has finished, it locks the keys that it
- * writes and passes the values that it has seen to the waiting transactions. The values that other
- * transactions have passed on show whether its commit is certain to fail.
+ * (`key-locks.ts`). Without the locks, concurrent transactions on one key would all read the same
+ * value, and all but one would have to retry.
+ *
+ * When a _run_ (one attempt of a transaction's callback) has finished, the run locks the keys that
+ * it will write, and _publishes_ the values that it has read to the transactions that are waiting
+ * for those keys. If another transaction has published a newer value than the run has read, the
+ * run's commit is certain to fail.
  */
 import type { Codec } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';

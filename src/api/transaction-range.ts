@@ -3,7 +3,8 @@
  *
  * A `RangeRead` merges the keys in the store with the uncommitted writes of the current run (one
  * attempt of the transaction). It also tracks how much of the range the callback has consumed. The
- * commit has a guard for that part only, so changes in the rest of the range cause no conflict.
+ * commit has a _guard_ (a condition that the keys are unchanged) for that part only, so changes in
+ * the rest of the range cause no conflict.
  *
  *     store      a       c   d       f
  *     run            b   -               the run has set b and deleted c

@@ -1,7 +1,7 @@
 /**
- * Tracks the asynchronous calls that belong to one run of a transaction, so that the commit waits
- * for those that the callback did not await. These are reads through `tx`, as in
- * `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and calls that take `{ tx }`.
+ * Tracks the asynchronous calls that belong to one run (attempt) of a transaction's callback, so
+ * that the commit waits for those that the callback did not await. These are reads through `tx`, as
+ * in `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and calls that take `{ tx }`.
  */
 import { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
 import { isThenable } from '../base/runtime/promises.js';

@@ -3,8 +3,8 @@
  * and which other calls may share its batch (a group of calls sent as one request).
  *
  * Every call that is sent to a node needs these options, so this is also where calls on a closed
- * client are rejected. Each handle of a client has its own resolver, because each can be closed
- * independently.
+ * client are rejected. Several store objects (_handles_) can share one client. Each handle has its
+ * own resolver, because it can be closed independently.
  */
 
 import type { CheckedCall, ReadCall, Reserve } from '../api/call-options.js';

@@ -1,7 +1,8 @@
 /**
  * Looks up the `MachineClient` for each custom state machine that an application replicates
- * alongside the key-value store. Each handle of a store client has its own `MachineClients`, which
- * creates a machine's client on first use (`machine-client.ts`) and keeps it for later calls.
+ * alongside the key-value store. Each store object (a _handle_ to a client) has its own
+ * `MachineClients`, which creates a machine's client on first use (`machine-client.ts`) and keeps
+ * it for later calls.
  */
 
 import type { MethodOptions } from '../api/method-options.js';

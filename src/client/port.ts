@@ -3,8 +3,10 @@
  * `MessagePort`) that describes how to reach a cluster, mostly through references to its shared
  * memory. `cluster.port()` creates one, and the application can post it to any thread.
  *
- * `openClient` registers the calling thread with the cluster's supervisor as a _guest_ (an actor on
- * a thread that the supervisor did not start), and runs an `EmbeddedClient` on that actor.
+ * `openClient` registers the calling thread with the cluster's supervisor, which manages the nodes'
+ * threads and connects clients to them. The thread becomes a _guest_: it gets a mailbox through
+ * which it can exchange messages with the nodes, although the supervisor did not start it. An
+ * `EmbeddedClient` then runs on that mailbox.
  */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';

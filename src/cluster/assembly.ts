@@ -2,9 +2,10 @@
  * Wires together the internal parts of a running cluster, and starts and stops them.
  *
  * An `Assembly` is the state behind the public `Cluster` class. It lives on the application's
- * thread and owns the supervisor (which starts and restarts the nodes' threads), the member table,
- * network fault injection and the cluster's events. With a `dataDir` it also owns the nodes'
- * directories and the gateway, the thread through which other processes reach the nodes.
+ * thread and owns the supervisor (which starts and restarts the nodes' threads), the member table
+ * (the list of nodes in shared memory), network fault injection and the cluster's events. With a
+ * `dataDir` it also owns the nodes' directories and the gateway, the thread through which other
+ * processes reach the nodes.
  *
  * Nodes report leadership changes, configurations, state digests and storage failures to the
  * supervisor. The assembly dispatches these reports to `Elections`, `ClusterMembers`,

@@ -1,9 +1,10 @@
 /**
  * Makes the nodes of an on-disk cluster save their snapshots just before the cluster closes.
  *
- * The supervisor stops nodes one at a time and gives each very little time to save. This step runs
- * first, so that all nodes can save concurrently. Paused nodes are skipped, and count as not having
- * responded.
+ * A recent snapshot shortens the next start. However, the supervisor (which manages the nodes'
+ * threads) stops nodes one at a time, and gives each very little time to save. The steps below
+ * therefore run first, so that all nodes can save concurrently. Paused nodes are skipped, and count
+ * as not having responded.
  *
  * 1. Nodes with a custom state machine are sealed: they stop accepting writes and report
  *    where their log ends.

@@ -2,7 +2,7 @@
  * Detects nodes whose replicated state has diverged from the rest of the cluster.
  *
  * Each node periodically reports a digest (hash) of its state at a log index. The monitor, which
- * runs on the supervisor's thread, compares the digests for each index:
+ * runs on the thread that created the cluster, compares the digests for each index:
  *
  * - A node that differs from a majority is "outvoted". It is stopped permanently, and its directory
  *   is marked so that no later start uses it.

@@ -1,5 +1,6 @@
 /**
- * The supervisor's part in leader elections: it reports them, and triggers a fast failover.
+ * Reports leader elections as cluster events, and triggers a fast failover. This code runs
+ * alongside the _supervisor_, which starts the nodes' threads and monitors them.
  *
  * Nodes notify the supervisor of their role changes, which `Elections` turns into cluster events.
  * Because all nodes run in one process, the supervisor also knows for certain when the leader's

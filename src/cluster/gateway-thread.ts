@@ -1,13 +1,14 @@
 /**
- * Starts and controls a cluster's gateway thread from the supervisor's side.
+ * Starts and controls a cluster's gateway thread, from the thread that created the cluster.
  *
  * The gateway (`sharing/gateway/gateway.ts`) listens on a socket in the data directory, and lets
  * other processes reach the nodes: operators such as CLI commands, and the client processes of a
  * shared store. Every cluster with a `dataDir` has one. The process that runs the nodes is called
  * the host.
  *
- * `GatewayThread` keeps the gateway informed of membership changes and cluster events. On exit it
- * removes the socket, or leaves a marker from which the next host can tell that this one crashed.
+ * `GatewayThread` keeps the gateway informed of membership changes and cluster events. On exit,
+ * `GatewayThread` removes the socket, or leaves a marker from which the next host can tell that
+ * this one crashed.
  */
 
 import type { Child } from '../actor/supervisor/child.js';

@@ -2,9 +2,11 @@
  * Takes a node out of service when this process has lost the ownership claim (lock file) on the
  * node's data directory. Another process may then be running a node on the same files.
  *
- * An idle node never touches its disk, so it would not notice the loss. Clients also read directly
- * from the leader's shared memory, which they trust as long as a majority of the nodes has
- * published no later term there. That memory stays readable even after a node has stopped.
+ * The node must be stopped from outside, because an idle node never touches its disk and would not
+ * notice the loss. Stopping it is not enough, though. Clients read directly from the leader's
+ * shared memory for as long as a majority of the nodes shows no later term in theirs, and that
+ * memory stays readable after a node has stopped. If the other process elected a new leader, such
+ * reads would be stale. The node is therefore also withdrawn from that majority.
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { NodeId } from '../raft/index.js';

@@ -1,5 +1,6 @@
 /**
- * The registry of a running cluster's nodes and clients, kept on the supervisor's thread.
+ * The registry of a running cluster's nodes and clients, kept on the thread that created the
+ * cluster.
  *
  * For each node it allocates the shared memory that survives restarts of the node's thread: the
  * keys and values, the gauges (status counters), and the log and snapshots if there is no

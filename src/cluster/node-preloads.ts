@@ -2,9 +2,10 @@
  * Decides which of the application's preloaded modules (`--require`, `--import`) also run in the
  * threads of the nodes.
  *
- * Nodes inherit as few as possible. Without user code, they get only the preloads that are
- * essential for reading packages, such as Yarn Plug'n'Play. With a custom state machine or the
- * `worker` option, they also get known module loaders, such as one for TypeScript. Any other
+ * A preload runs again in every thread that inherits it, along with its side effects and its
+ * startup cost, so nodes inherit as few as possible. Without user code, they get only the preloads
+ * that are essential for reading packages, such as Yarn Plug'n'Play. With a custom state machine or
+ * the `worker` option, they also get known module loaders, such as one for TypeScript. Any other
  * preload is inherited only if a custom state machine cannot be imported without it.
  */
 import { type Inheritance, type Preload, Preloads } from '../actor/supervisor/preloads.js';

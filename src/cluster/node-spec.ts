@@ -1,5 +1,6 @@
 /**
- * Builds the specification from which the supervisor starts, and restarts, the thread of a node.
+ * Builds the specification for a node's thread. The supervisor, which manages the cluster's
+ * threads, uses it to start the node and to restart it after a crash.
  *
  * `specOf` translates the cluster's options into the node's startup data (`NodeRecord`): its shared
  * memory, its storage (memory or files), its Raft options and its limits. The storage part is

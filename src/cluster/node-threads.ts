@@ -2,9 +2,9 @@
  * Decides which threads run the nodes of a cluster, and which code those threads load.
  *
  * By default each node has its own worker thread. With a lower `threads` option, several nodes
- * share a host thread, and with `threads: 0` they all run on the application's thread. The code
- * comes from the `worker` option, from the package's script file, or, in a bundled application,
- * from source text embedded in the package.
+ * share one worker (a _host thread_), and with `threads: 0` they all run on the application's
+ * thread. The code comes from the `worker` option, from the package's script file, or, in a bundled
+ * application, from source text embedded in the package.
  */
 
 import { existsSync } from 'node:fs';

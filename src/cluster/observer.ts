@@ -2,9 +2,9 @@
  * Read-only inspection of a running cluster: its status and metrics, and the digests, leases and
  * logs of its nodes.
  *
- * `status` and `traffic` are synchronous, because they read only shared memory and the supervisor's
- * own state. The asynchronous methods call into the nodes' threads. The public methods of the same
- * names in `Cluster` delegate to this class and document the results.
+ * `status` and `traffic` are synchronous, because they read only shared memory and state that is
+ * kept on the calling thread. The asynchronous methods call into the nodes' threads. The public
+ * methods of the same names in `Cluster` delegate to this class and document the results.
  */
 
 import type { ChildState } from '../actor/supervisor/child.js';

@@ -2,9 +2,9 @@
  * Emits the `BALSA_ONCE_RECORDS` process warning.
  *
  * A write with the `once` option stores an idempotency record, so that a retry is not applied
- * twice. The leader notifies the supervisor when these records use half of the space available to
- * them. This file turns the notice into a warning, so that the application can act before writes
- * start to fail.
+ * twice. The leader notifies the application's thread when these records use half of the space
+ * available to them. This file turns the notice into a warning, so that the application can act
+ * before writes start to fail.
  */
 import type { OnceNotice } from '../replica/usage-warning.js';
 import { onceSizingAdvice } from '../state-machine/once-sizing.js';

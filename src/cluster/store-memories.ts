@@ -3,13 +3,14 @@
  * to clients. Clients in any thread read these buffers directly (`state-machine/reader.ts`).
  *
  * The list is indexed by slot, a small number that each node has and that is reused after the node
- * is removed. Each buffer also publishes the highest term that its node has promised and its newest
- * revision, which readers check to prove that a read is linearizable.
+ * is removed. Each buffer also publishes the highest term in which its node may have voted (the
+ * _promised_ term) and its newest revision, which readers check to prove that a read is
+ * linearizable.
  *
- * Invariant: a slot always keeps a buffer, and its promised term and newest revision never
- * decrease. All nodes that ever had the slot therefore look like restarts of a single node. This
- * matters because a deposed leader may still count the slot towards its majority, and a removed
- * node may have exposed a newer revision than the leader has.
+ * Resetting a removed node's slot could cause stale reads: a deposed leader may still count the
+ * slot towards its majority, and the removed node may have exposed a newer revision than the leader
+ * has. A slot therefore always keeps a buffer, and its promised term and newest revision never
+ * decrease. All nodes that ever had the slot look like restarts of a single node.
  *
  * A new list is posted to every client's message port before the version counter is incremented. A
  * reader that sees the new version can therefore receive the list synchronously, without returning

@@ -5,7 +5,7 @@
  * - Writes: on the leader, `Admission` checks for space, `Proposer` packs client batches into log
  *   entries, and `Proposals` tracks who is waiting for them. On other nodes, `Forwards` relays the
  *   batches to the leader. `Applier` applies committed entries.
- * - Reads: `Reads` serves ReadIndex, lease and stale reads when `ReadGate` allows it. `Watches`
+ * - Reads: `Reads` serves ReadIndex, lease and stale reads when `ReadGate` allows them. `Watches`
  *   streams changes to clients.
  * - Output: `PeerSender` sends Raft messages, and `Replies` sends responses to clients.
  * - Housekeeping: `LeaseExpiry` expires leases and TTLs, `Checkpoint` saves snapshots, `LogSpace`

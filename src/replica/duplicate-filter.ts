@@ -2,8 +2,8 @@
  * Filters out write requests that the network has duplicated, so that a node handles only the first
  * copy.
  *
- * A rejection guarantees that the write was not applied. If a node handled two copies, it could
- * reject one while the other enters the log.
+ * A client treats a rejection as proof that its write was not applied. If a node handled two
+ * copies, it could reject one while the other enters the log, and that proof would be false.
  *
  * Request ids increase within each incarnation (lifetime) of a sender, and a sliding window records
  * which ones have arrived, as in RFC 4303 (§3.4.3). A request that is older than the window is

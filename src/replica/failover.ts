@@ -1,6 +1,7 @@
 /**
  * Chooses the node that starts an election immediately after the leader's thread has exited. The
- * cluster's supervisor sees the exit, so failover does not have to wait for an election timeout.
+ * cluster's supervisor, which monitors the nodes' threads, sees the exit, so failover does not have
+ * to wait for an election timeout.
  *
  * A node normally rejects vote requests while it believes that its leader is alive. The successor's
  * request therefore states that the leader has died, so that a node can grant its vote before the

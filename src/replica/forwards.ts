@@ -1,6 +1,7 @@
 /**
- * Forwards client write batches from a follower to the leader, and relays the responses back. (The
- * chistributed course project calls this message `redirectSet`.)
+ * Forwards client write batches (groups of calls sent as one request) from a follower to the
+ * leader, and relays the responses back. (The chistributed course project calls this message
+ * `redirectSet`.)
  *
  * The follower that received a request is responsible for responding to it. It passes on the
  * leader's response, or responds with `in-doubt` (outcome unknown) if the leader changes or the

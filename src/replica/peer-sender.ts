@@ -1,6 +1,7 @@
 /**
- * Sends the Raft core's messages to the other nodes. The core only refers to entries and snapshots,
- * so their bytes are read from storage here.
+ * Sends the messages of the Raft core (the algorithm in `src/raft/`, which does no I/O) to the
+ * other nodes. The core only refers to entries and snapshots, so their bytes are read from storage
+ * here.
  *
  * A message that cannot be sent is dropped, and Raft recovers as it would from network loss.
  * Snapshot parts are the exception: they are queued, and throttled by the node's budget for
@@ -20,7 +21,8 @@ export class PeerSender {
   droppedCount = 0;
   /**
    * The snapshot part queued for each follower. A part waits for budget, for space on the link, or
-   * for a partial snapshot to be replaced by a full one. The Raft core considers it in flight.
+   * for a partial snapshot (one that leaves the keys in this node's memory, and so cannot be sent)
+   * to be replaced by a full one. The Raft core considers it in flight.
    */
   readonly waitingParts: Map<NodeId, Outbound<'install-snapshot'>> = new Map();
   readonly #options: ReplicaOptions;

@@ -5,9 +5,10 @@
  *     following ──elected──> elected ──applies an entry of its term──> caught-up ──> readable
  *
  * A leader that has caught up has every previously acknowledged write. After the cluster starts,
- * the leader becomes readable only once it has expired the keys and leases whose time ran out while
- * the store was closed, provided that its log has space for that. It also waits briefly for the
- * leases of dead client processes to be released.
+ * however, the state may contain keys and leases whose time ran out while the store was closed. So
+ * that no read returns them, the leader becomes readable only once it has expired them, provided
+ * that its log has space for that. The leader also waits briefly for the leases of dead client
+ * processes to be released.
  */
 import type { LeaseExpiry } from './leases/lease-expiry.js';
 import type { Proposer } from './proposer.js';

@@ -1,10 +1,10 @@
 /**
- * Runs a node's periodic storage work at each tick: the storage's own housekeeping
- * (`Storage.maintain`), followed by a check of the free space.
+ * Runs a node's periodic storage work at each tick of its Raft timer: the storage's own
+ * housekeeping (`Storage.maintain`), followed by a check of the free space.
  *
  * This is the last step of a loop iteration, so that no acknowledgement or response waits for it,
- * and so that it covers the writes of that iteration. A follower that is woken only once per tick
- * (`wakes.ts`) therefore needs no second iteration, in which it would sync again.
+ * and so that it covers the writes of that iteration. If it ran earlier, a follower that is woken
+ * only once per tick (`wakes.ts`) would need a second iteration, with a second sync.
  */
 import type { ReplicaOptions } from './replica-options.js';
 import type { UsageMonitor } from './usage-monitor.js';

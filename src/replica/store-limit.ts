@@ -5,8 +5,9 @@
  * The state machine counts only keys and values. Everything else, such as leases and custom state
  * machines, is therefore subtracted from the limit here.
  *
- * The idempotency records (`once`) of custom state machine commands have a separate allowance, so
- * that a command with an idempotency key can still empty a state machine when the store is full.
+ * The idempotency records (`once`) of custom state machine commands have a separate allowance. Each
+ * command with an idempotency key stores such a record, so a full store would otherwise reject even
+ * a command that frees space.
  *
  * If the limit is derived from the process's memory limit, all data is charged for the memory that
  * it really takes, including overhead. Even then, the store always accepts `bytesMin` bytes.

@@ -1,6 +1,6 @@
 /**
- * The types of the warnings that a node sends to the cluster's supervisor when the store is nearly
- * full. `usage-monitor.ts` produces them.
+ * The types of the warnings that a node sends to the thread that created the cluster when the store
+ * is nearly full. `usage-monitor.ts` produces them.
  */
 import type { NodeId } from '../raft/index.js';
 

@@ -2,10 +2,12 @@
  * The leader's check that each client's write batches enter the log in order, even though several
  * can be in flight concurrently and any of them can be lost or rejected.
  *
- * A batch carries the serial number of the client's latest earlier batch that has no response yet.
- * The leader accepts it only if it has accepted that predecessor in this term. Each batch in the
- * log thus follows a copy of all earlier pending batches, and committing it commits those too. The
- * client resends rejected batches.
+ * If an early batch were lost and resent, it could overwrite a later write to the same key. Each
+ * batch (a group of calls sent as one request) therefore names its _predecessor_, the client's
+ * latest earlier batch that has no response yet, by serial number. The leader accepts a batch only
+ * if it has accepted the predecessor in this term. A batch in the log thus follows a copy of all
+ * earlier pending batches, and cannot be committed without them. The client resends rejected
+ * batches.
  *
  * This state is not replicated, and clearing it is always safe.
  */

@@ -1,6 +1,7 @@
 /**
  * Checks that replaying the log reproduces what the custom state machines acknowledged, even if
- * their code has changed without a new `version`.
+ * their code has changed without a new `version`. A restart rebuilds their state from the log, so
+ * changed code could silently produce a different state from the one that clients were told about.
  *
  * Before a node responds to a batch, it stores a _receipt_ for each state machine that had commands
  * in it: checksums of the source code, of its configuration, of the results and, if it is small, of

@@ -1,7 +1,8 @@
 /**
  * A store wrapper that adds the same timeout and abort signal to every call, and reports each write
- * to a tracker. Adapters, queues and caches use it, through `bounded-call.ts`, to limit an
- * operation that makes several store calls. It relies only on the store's public methods.
+ * to a tracker, which needs to know after a failure whether anything may have been written.
+ * Adapters, queues and caches use it, through `bounded-call.ts`, to limit an operation that makes
+ * several store calls. It relies only on the store's public methods.
  */
 import type { BalsaAtomic, BasicStore, CallOptions, StoreInfo } from '../store.js';
 import { infoOf } from '../write-limits.js';

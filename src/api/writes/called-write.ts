@@ -1,4 +1,7 @@
-/** What an engine's `write` method receives: a `Write`, and the options of the call that made it. */
+/**
+ * The type that a store engine (balsa's own cluster, or etcd) receives in its `write` method: the
+ * preconditions and operations of one call (a `Write`), together with that call's options.
+ */
 import type { WriteCall } from '../call-options.js';
 import type { StoreOperation } from '../operation.js';
 import { lockNotHeld } from '../store-errors.js';

@@ -2,8 +2,9 @@
  * Implements the `Store` methods that change keys, such as `set`, `delete`, `increment` and `cas`.
  * This is the entry point of `src/api/writes/`.
  *
- * Each method validates its arguments, converts them to a `Write` (a list of guards and
- * operations), passes that to the engine, and converts the `Outcome` to its public result.
+ * Each method validates its arguments, converts them to a `Write` (a list of preconditions, called
+ * guards, and operations), passes that to the engine, and converts the `Outcome` to its public
+ * result.
  */
 import { anyList, checkOption, describe, optionError } from '../../base/options/options.js';
 import { incrementAmount } from '../atomic.js';

@@ -3,7 +3,8 @@
  * flight. When the process has a memory limit, clients in different threads use it to stay within
  * one common budget (`api/call-budget.ts`).
  *
- * Each client writes the row of its own actor id, and sums the rows of other threads:
+ * Each client has a small number that addresses it within the cluster, its _actor id_. The client
+ * writes the row of that id, and sums the rows of other threads:
  *
  *     | incarnation | thread | KiB of writes | KiB of reads |
  *

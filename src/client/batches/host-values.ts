@@ -1,7 +1,7 @@
 /**
  * Stops the client from sending values that the host of a shared store does not support. The _host_
  * is the process that runs the nodes. During a rolling upgrade, it may run release 0.6.0 or 0.7.0,
- * which have data format 7.
+ * whose data format (7) lacks some of the value types of the current format (8).
  */
 import { RaftError } from '../../base/errors.js';
 import type { CodecName } from '../../protocol/codecs.js';

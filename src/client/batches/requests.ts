@@ -1,8 +1,8 @@
 /**
  * The store client's request loop. `Requests` tracks every batch (a group of calls sent as one
- * request) from its submission until it is settled. It dispatches the frames that arrive from the
- * nodes, and handles timeouts, leader changes and node deaths. `Sender` decides when and where each
- * batch is sent, and `ResponseHandler` handles the responses and rejections.
+ * request) from its submission until it is settled. It dispatches the frames (binary messages) that
+ * arrive from the nodes, and handles timeouts, leader changes and node deaths. `Sender` decides
+ * when and where each batch is sent, and `ResponseHandler` handles the responses and rejections.
  *
  * All work happens at one of three points: in `submit`, in `turn` when frames have arrived, or in a
  * _pass_. A pass is a periodic check for expired deadlines, unanswered attempts and dead nodes. It

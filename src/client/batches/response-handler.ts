@@ -1,7 +1,7 @@
 /**
- * Handles the frames with which a node responds to a batch (a group of calls that the store client
- * sent as one request). A frame is a complete response, one part of a large response, a notice that
- * the node is still working on the batch, or a rejection.
+ * Handles the frames (binary messages) with which a node responds to a batch (a group of calls that
+ * the store client sent as one request). A frame is a complete response, one part of a large
+ * response, a notice that the node is still working on the batch, or a rejection.
  *
  * `ResponseHandler` finds the batch by the frame's request id, and decides what becomes of it: the
  * batch is completed, fails, or is queued to be sent again, in whole or in part. `responses.ts`

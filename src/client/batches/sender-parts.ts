@@ -1,10 +1,10 @@
 /**
  * The definitions shared by the three classes that send the store client's batches (groups of calls
- * sent as one request): `Sender` schedules a batch, `SerialAssigner` numbers it within a session,
- * and `Transmitter` writes it to a node.
+ * sent as one request): `Sender` schedules a batch, `SerialAssigner` gives it the serial numbers by
+ * which the nodes recognize a retry, and `Transmitter` writes it to a node.
  *
- * These classes never settle a call. They add a `SenderReport` to a common list instead, which
- * `Sender` returns to the client's request loop, `Requests`.
+ * These classes never resolve or reject a call. They add a `SenderReport` to a common list instead,
+ * which `Sender` returns to the client's request loop, `Requests`.
  */
 
 import type { Prng } from '../../base/prng.js';

@@ -1,12 +1,14 @@
 /**
  * The store client's send scheduler. `Sender` decides when each batch (a group of calls sent as one
- * request) may be sent, to which node, and under which session serial numbers.
+ * request) may be sent, to which node, and under which session serial numbers. The nodes use those
+ * numbers to recognize retries (`client-session.ts`).
  *
  * Every batch belongs to a _route_, which leads to the leader or to one specific node and has one
  * _outbox_ for reads and one for writes. A batch waits in its outbox for a back-off to finish, for
  * its session to be registered, for space in the serial number window, for a live node, or for
- * space in the ring buffer to that node. Whenever a wait may be over (a response arrives, the
- * thread is woken, or a timer fires), `Requests` calls `pumpAll` to send what it can.
+ * space in the shared-memory ring buffer that carries requests to that node. Whenever a wait may be
+ * over (a response arrives, the thread is woken, or a timer fires), `Requests` calls `pumpAll` to
+ * send what it can.
  *
  * The sender owns the outboxes, and has two components: `SerialAssigner` registers sessions and
  * assigns serial numbers, and `Transmitter` writes each attempt to a node. Only these three change

@@ -2,10 +2,12 @@
  * Implements `error.settle()`, which determines whether a failed write with an unknown outcome
  * (after a timeout, for example) was applied.
  *
- * The client sends a _settlement claim_ (`op.claim`) with the same session and serial number as the
- * write's batch. If the nodes have already applied the batch, they treat the claim as a retry and
- * return the batch's original response. Otherwise the claim uses up the serial number, so the batch
- * will never be applied, even if it arrives later.
+ * Reading the key would not tell, because the write may still be on its way. Writes travel in
+ * batches, which the nodes identify by session and serial number in order to recognize retries. The
+ * client therefore sends a _settlement claim_ (`op.claim`) with the same session and serial number
+ * as the write's batch. If the nodes have already applied the batch, they treat the claim as a
+ * retry and return the batch's original response. Otherwise the claim uses up the serial number, so
+ * the batch will never be applied, even if it arrives later.
  */
 
 import { failureOf } from '../../api/write-outcome.js';

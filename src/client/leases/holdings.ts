@@ -1,13 +1,14 @@
 /**
- * Implements `lease()` and `lock()` for one handle of the store client, and tracks the leases and
- * locks (together, _holdings_) that it has acquired, so that closing the handle releases them. The
- * client does not renew them: the leader keeps them alive for as long as the client's thread lives
+ * Implements `lease()` and `lock()` for one _handle_, a store object that shares a client with
+ * others but is closed separately. The leases and locks (together, _holdings_) that the handle
+ * acquires are tracked here, so that closing it releases them. The client does not renew holdings:
+ * the leader keeps them alive for as long as the client's thread lives
  * (`replica/leases/lease-expiry.ts`).
  *
- * The write that acquires a holding is not cancelled when the caller times out or aborts. The
- * client follows it until its outcome is certain, and then releases the holding if nobody wants it
- * any more. Each holding has a client-chosen _local lease id_, so it can be released even if the
- * response was lost.
+ * If the caller times out or aborts, the write that acquires a holding may still be applied, and
+ * would leave a lock that nobody releases. The client therefore follows the write until its outcome
+ * is certain, and then releases the holding if nobody wants it any more. Each holding has a
+ * client-chosen _local lease id_, so it can be released even if the response was lost.
  *
  * An injected fault can make a holding _lapse_, which means that the leader may have revoked it
  * (`lapses.ts`). If that happens before the response arrives, the caller has not lost anything yet.

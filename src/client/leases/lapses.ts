@@ -6,9 +6,9 @@
  * id, a number that the client assigns in increasing order.
  *
  * The leader reads the same fault state, and independently removes lapsed leases from the store.
- * This class detects every lease that a leader may have removed, and calls its `onLapse`, in which
- * `holdings.ts` releases the lease. The two sides therefore agree eventually, whichever of them saw
- * the silence last long enough.
+ * The two sides could disagree, because only one of them may see the silence last long enough. To
+ * prevent that, this class detects every lease that a leader may have removed, and calls the
+ * lease's `onLapse`, in which `holdings.ts` releases the lease on the nodes too.
  */
 import type { Silence } from '../../actor/silences.js';
 import type { Clock, Timer } from '../../base/time/clock.js';

@@ -1,7 +1,7 @@
 /**
  * A table in shared memory that lists the nodes that have failed permanently. The cluster's
- * supervisor writes it. Clients read it so that, when no majority is left, their calls fail
- * promptly with the cause instead of timing out.
+ * supervisor, which starts and restarts the nodes, writes the table. Clients read it so that, when
+ * no majority is left, their calls fail promptly with the cause instead of timing out.
  */
 import { exchangeFenced, isSequenceUnchanged } from '../../base/memory/fences.js';
 import type { MemberTable } from '../../base/memory/member-table.js';

@@ -7,8 +7,9 @@
  * repeatedly waiting for an unreachable node.
  *
  * The cluster's members come from a table in shared memory (`MemberTable`). Nodes are tracked by
- * their ids, because table slots and actor ids are reused. Another thread may remove a node between
- * any two lookups, so an id that is missing from the table is treated as a dead node.
+ * their ids, because a removed node's slot (its position in the table) and actor id (its mailbox
+ * address) are reused. Another thread may remove a node between any two lookups, so an id that is
+ * missing from the table is treated as a dead node.
  */
 
 import type { ActorId, Space } from '../../actor/space.js';

@@ -1,8 +1,8 @@
 /**
  * Queries the cluster's current revision, so that the client can detect watches that are waiting
  * for a revision that the store has not reached. Such a watch would silently skip every change up
- * to that revision. The node that serves the watch cannot detect this on its own, because it might
- * just be lagging.
+ * to that revision. The node that serves the watch cannot detect this, because the node itself
+ * might just be lagging.
  */
 import { op } from '../../protocol/command.js';
 import type { Batcher } from '../batches/batcher.js';

@@ -5,8 +5,9 @@
  *
  * Watches that follow the leader are registered with every node, through one `WatchLink` each, but
  * only one node _serves_ them by sending changes. If that node fails, the watches resume at
- * another. Because that node already knew the watches, it can tell which key ranges had no changes,
- * even if its history no longer reaches back far enough.
+ * another. The standby nodes discard old changes, so a watch on a quiet range could be too far
+ * behind to resume there. Registering the watches in advance prevents that: the new node can tell
+ * which key ranges had no changes, even if its history no longer reaches back far enough.
  *
  * The serving node sends _reports_. Each contains changes, and the revision up to which all watches
  * are _covered_ (have received everything). A change therefore costs nothing here for the watches

@@ -7,7 +7,8 @@
  *
  * The comparisons rely on joint consensus. Every change of voters passes through a joint
  * configuration, so two configurations that are at most one step apart have a voter list in common
- * (`sharesVoterList`). If they have none in common, a change between them has been committed.
+ * (`sharesVoterList`). If the configurations have no list in common, a change between them has been
+ * committed.
  */
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';

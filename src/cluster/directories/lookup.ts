@@ -3,8 +3,8 @@
  *
  * `lookUp` combines two steps: `survey.ts` reads the directories into plain data (a survey), and
  * `found-clusters.ts` works out the clusters and their nodes from it. The first lookup happens
- * before the directories are locked, so a start checks the result again afterwards with
- * `assertUnchanged`.
+ * before the directories are locked, when another process could still change the membership. A
+ * start therefore checks the result again afterwards with `assertUnchanged`.
  */
 
 import { RaftError } from '../../base/errors.js';

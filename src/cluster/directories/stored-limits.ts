@@ -1,10 +1,10 @@
 /**
- * Chooses which settings to record in each node's identity file, and reconciles them across nodes
- * when they are read back.
+ * Chooses which settings to record in each node's identity file (`identity.json`, the metadata in
+ * its data directory), and reconciles the settings across nodes when they are read back.
  *
  * - `limits` are the non-default limits of the last start. A CLI command uses them to open the
  *   cluster as the application did.
- * - `initialLimits` are the session limits that apply at the start of the log.
+ * - `initialLimits` are the limits on client sessions that apply at the start of the log.
  * - `replayFormat` identifies the earlier release whose behaviour a replay of the log must
  *   reproduce.
  *

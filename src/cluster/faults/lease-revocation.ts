@@ -2,8 +2,8 @@
  * Implements `Cluster.endLeases`, a fault that revokes all leases and locks of one client.
  *
  * The revocation is recorded in shared memory (`actor/silences.ts`), and the nodes and the client
- * are woken so that each acts on it. The call then polls the leader until the client has no revoked
- * leases left.
+ * are woken so that each acts on the record. The call then polls the leader until the client has no
+ * revoked leases left.
  */
 
 import { isRaftError } from '../../base/errors.js';

@@ -1,7 +1,8 @@
 /**
- * Defines `ChangeHost`, the interface through which the membership coordinator observes and
- * controls a cluster: reading its status, calling nodes, creating and deleting nodes, and storing
- * the membership record.
+ * Defines `ChangeHost`, the interface through which the coordinator of membership changes
+ * (`coordinator.ts`) observes and controls a cluster: reading its status, calling nodes, creating
+ * and deleting nodes, and storing the membership record (the on-disk list of nodes). The name is
+ * unrelated to the host of a shared store.
  *
  * `LiveHost` implements it for a real cluster, and the simulator has its own implementation, so
  * that the same coordinator runs in both.

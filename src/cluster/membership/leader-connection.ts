@@ -1,9 +1,10 @@
 /**
- * The membership coordinator's connection to whichever node is currently the Raft leader. It polls
- * the leader for its view of the membership (`LeaderView`), and sends it proposals for changes.
+ * The connection through which a membership change (`coordinator.ts`) talks to whichever node is
+ * currently the Raft leader. It polls the leader for its view of the membership (`LeaderView`), and
+ * sends the leader proposals for changes.
  *
- * A proposal may get no response, so the coordinator needs another way to learn its result. Three
- * rules provide one:
+ * A proposal may get no response, so the caller needs another way to learn the result. Three rules
+ * provide one:
  *
  * - A proposal is valid only in the term that it names.
  * - Calls to one node are handled in order.

@@ -1,11 +1,11 @@
 /**
- * Adapts a real, thread-based cluster to `ChangeHost`, the interface through which the membership
- * coordinator works. (The simulator has its own implementation.)
+ * Adapts a real, thread-based cluster to `ChangeHost`, the interface through which the code that
+ * adds and removes nodes (`coordinator.ts`) works. (The simulator has its own implementation.)
  *
  * Most methods delegate to the cluster's internals (`Assembly`) and its observer. `create` and
- * `end` do the real work: they set up and tear down a node's shared memory, its supervisor entry,
- * and its links to the other nodes, the clients and the gateway (the thread that serves other
- * processes).
+ * `end` do the real work: they set up and tear down a node's shared memory, its entry in the
+ * supervisor (which starts and restarts threads), and its links to the other nodes, the clients and
+ * the gateway (the thread that serves other processes).
  */
 
 import { optionError } from '../../base/options/options.js';

@@ -1,6 +1,6 @@
 /**
- * The supervisor's in-memory view of a running cluster's membership: which nodes exist, which of
- * them vote, and which names are available for new nodes.
+ * The in-memory view of a running cluster's membership, kept on the thread that created the
+ * cluster: which nodes exist, which of them vote, and which names are available for new nodes.
  *
  * It combines the nodes that this process has created with the newest Raft configuration that a
  * leader has reported. A new node is "tentative" until the change that adds it completes. The name

@@ -6,8 +6,9 @@
  *     add:    membership record ─> directory ─> memory, links ─> (start) ─> (the leader adds it)
  *     remove: (the removal commits) ─> thread ─> memory, links ─> membership record, directory
  *
- * The stored membership record lists a new node as tentative before any of its files exist, so the
- * next start can clean up after a crash.
+ * The membership record is the on-disk list of nodes. A crash during a change could leave files
+ * that belong to no member, so the record lists a new node as _tentative_ before any of its files
+ * exist. The next start can then clean up.
  */
 
 import type { NodeId } from '../../raft/index.js';

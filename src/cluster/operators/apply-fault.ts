@@ -1,6 +1,7 @@
 /**
- * Applies an operator's request for a fault (`FaultOrder`) to the cluster in this process, by
- * calling the code behind the matching method of `Cluster`. `OperatorFaults` keeps track of what
+ * Injects the fault that an _operator_ (a tool such as the dashboard or `balsa top`) has requested
+ * into the cluster in this process. The request is called an order (`FaultOrder`), and is carried
+ * out by the code behind the matching method of `Cluster`. `OperatorFaults` keeps track of what
  * must be undone later.
  */
 import { assertNever } from '../../base/errors.js';

@@ -1,6 +1,6 @@
 /**
- * Handles, on the supervisor's thread, the requests of operators: other processes, such as CLI
- * commands, that inspect or change this cluster. The gateway, the thread that listens on the
+ * Handles, on the thread that created the cluster, the requests of operators: other processes, such
+ * as CLI commands, that inspect or change this cluster. The gateway, the thread that listens on the
  * cluster's socket, forwards their requests (`operator-messages.ts`).
  *
  * Metrics and membership changes need no state. An operator that polls for updates

@@ -3,9 +3,9 @@
  * can also inspect and change the cluster.
  *
  * If a process is already running the cluster, shared or not, the command connects to that
- * process's gateway socket. Otherwise the command becomes the host, which means that it runs the
- * nodes itself, and gives the directory up as soon as an application wants it. The cluster's
- * options are reconstructed from the directory.
+ * process's socket server, the gateway. Otherwise the command becomes the host, which means that it
+ * runs the nodes itself, and gives the directory up as soon as an application wants it. The
+ * cluster's options are reconstructed from the directory.
  */
 
 import type { CodecName } from '../../api/codec.js';

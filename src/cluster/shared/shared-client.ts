@@ -4,7 +4,8 @@
  *
  * In a shared store, one process (the host) runs the nodes, and the others connect to it over a
  * socket. `SharedClient` extends the ordinary `EmbeddedClient` with events about the host, and with
- * `status`, `metrics` and `replaceNode`, which it forwards to the current host's gateway thread.
+ * `status`, `metrics` and `replaceNode`, which it forwards to the gateway, the thread that serves
+ * the socket in the current host.
  */
 
 import { resolve } from 'node:path';

@@ -1,9 +1,10 @@
 /**
  * The behavior of a node whose storage or custom state machine has failed. The node neither votes
- * nor serves requests. It reports the error to its supervisor and waits to be stopped.
+ * nor serves requests. It reports the error to its supervisor, which manages the nodes' threads,
+ * and waits to be stopped.
  *
- * It does not crash, because that would trigger a restart, and restarting on a directory that has
- * lost data would be worse than staying down.
+ * The node does not crash, because that would trigger a restart, and restarting on a directory that
+ * has lost data would be worse than staying down.
  */
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';

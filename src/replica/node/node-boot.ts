@@ -1,8 +1,9 @@
 /**
- * Boots the `Replica` of a cluster node that runs as an actor (`node.ts`). The replica knows
- * nothing about threads, so this file supplies what it needs from the actor runtime: links to other
- * actors, the clock, and callbacks that report its events to the supervisor as notices. The
- * simulator supplies the same things under virtual time (`lab/sim/node.ts`).
+ * Boots the `Replica` of a cluster node on a real thread (`node.ts`). The replica is the node's
+ * logic, and knows nothing about threads. This file supplies what it needs from the thread runtime
+ * (`src/actor/`): links to other nodes and clients, the clock, and callbacks that report its events
+ * to the supervisor, which starts and monitors the nodes. The simulator supplies the same things
+ * under virtual time (`lab/sim/node.ts`).
  */
 
 import type { ActorContext } from '../../actor/behavior.js';

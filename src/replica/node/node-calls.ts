@@ -3,8 +3,9 @@
  * changes, exports and shutdown. `node.ts` implements them. Reads and writes of keys do not use
  * this interface.
  *
- * The supervisor invokes them as control calls, which depend on the application's thread. Other
- * actors invoke them with mailbox messages, which work even while that thread is blocked.
+ * There are two ways to make these calls. The supervisor, which manages the nodes from the
+ * application's thread, uses a `MessagePort` (a _control call_). Other threads send a message to
+ * the node's mailbox in shared memory, which works even while the application's thread is blocked.
  */
 import { type ControlMethods, callMethod } from '../../actor/control.js';
 import type { Delivered } from '../../actor/messages/messenger.js';

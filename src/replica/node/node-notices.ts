@@ -1,7 +1,7 @@
 /**
- * The notices that a cluster node sends to its supervisor. A notice is a one-way message about an
- * event, such as a change of leader or a storage failure. The supervisor handles them in
- * `cluster/assembly.ts`.
+ * The notices that a cluster node sends to its supervisor, which starts and monitors the nodes from
+ * the application's thread. A notice is a one-way message about an event, such as a change of
+ * leader or a storage failure. The supervisor handles them in `cluster/assembly.ts`.
  */
 
 import type { RaftMembership, Ready } from '../../raft/index.js';

@@ -1,7 +1,7 @@
 /**
- * Builds the diagnostic reports that operator tools request from a node: resource usage, write
- * latency, key prefixes, keys, locks, election status and the entry of a write. Reports are plain
- * JSON and never change the store.
+ * Builds the diagnostic reports that tools such as the dashboard and the CLI request from a node:
+ * resource usage, write latency, key prefixes, keys, locks, election status and the log entry that
+ * contains a given write. Reports are plain JSON and never change the store.
  */
 
 import { systemClock } from '../../base/time/clock.js';

@@ -3,8 +3,8 @@
  * that the cluster passes to it. The storage is either in shared memory or in a directory.
  *
  * A directory is accessed through layered file systems: one that can inject faults, a queue if the
- * thread must not block, and a fence that stops the node if the process loses its ownership claim
- * on the directory.
+ * thread must not block, and a _fence_ that stops the node if the process loses its lock on the
+ * directory, because another process may then be using the files.
  */
 
 import { type ErrorRecord, isRaftError, unpackError } from '../../base/errors.js';

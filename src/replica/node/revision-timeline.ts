@@ -11,9 +11,9 @@
  *     | count | has last run | last run: end | last run: revision | time, revision … |
  *     | i32   | i32          | f64           | f64                | f64,  f64        |
  *
- * A row means that, at this time, the node had this revision and had read its mailbox without
- * applying anything yet. The next revision therefore contains only changes that had begun by that
- * time. Only the node writes to the timeline.
+ * Each row is a time and a revision. At that time, the node was at that revision, and had read its
+ * incoming messages but not yet applied anything. The next revision therefore contains only changes
+ * that had begun by that time. Only the node writes to the timeline.
  */
 
 import type { EndedRun } from '../../state-machine/state.js';

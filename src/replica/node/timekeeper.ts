@@ -1,12 +1,12 @@
 /**
- * Drives a node's `Replica` from a clock. `Timekeeper` converts elapsed time into Raft ticks, runs
- * each loop iteration, and computes when the node must wake up even if no frame arrives. Real
- * threads and the simulator both use it.
+ * Drives a node's `Replica`, which has no timers of its own, from a clock. `Timekeeper` converts
+ * elapsed time into Raft ticks, runs each loop iteration, and computes when the node must wake up
+ * even if no frame (message) arrives. Real threads and the simulator both use this class.
  *
- * It also decides when the node may be quiescent, which means sleeping without a timer. That
- * requires that the Raft core has no timer running, and that no client is waiting for the cluster
- * (`raft/quiescence.ts`). Waiting clients announce themselves in `Space`, the memory that all
- * actors share.
+ * `Timekeeper` also decides when the node may be quiescent, which means sleeping without a timer.
+ * That requires that the Raft core has no timer running, and that no client is waiting for the
+ * cluster (`raft/quiescence.ts`). Waiting clients announce themselves in `Space`, the memory that
+ * all nodes and clients share.
  */
 
 import type { Space } from '../../actor/space.js';

@@ -54,7 +54,8 @@ export interface CheckpointInputs {
    */
   readonly mustMeasure: boolean;
   /**
-   * Whether the rules for partial snapshots require a checkpoint. See `PartialCheckpoints.isDue`.
+   * Whether the rules for partial snapshots (which leave the keys in memory) require a checkpoint.
+   * See `PartialCheckpoints.isDue`.
    */
   readonly isPartialDue: boolean;
   /** Whether the disk is so full that new data is rejected. */

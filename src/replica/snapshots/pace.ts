@@ -2,10 +2,10 @@
  * A token bucket that throttles a node's background work: saving and exporting snapshots, sending
  * them to followers, catching up as a learner, the corruption check, and reading or freeing files.
  *
- * Each of these could saturate a core or the disk. While clients are writing, they therefore share
- * a budget, measured in bytes, that refills at a fixed rate. Every applied entry also adds enough
- * for a snapshot to keep up with it, so the log cannot outrun a snapshot. A node without writes
- * works at full speed.
+ * Each of these could saturate a core or the disk. While clients are writing, these tasks therefore
+ * share a budget, measured in bytes, that refills at a fixed rate. Every applied entry also adds
+ * enough for a snapshot to keep up with it, so the log cannot outrun a snapshot. A node without
+ * writes works at full speed.
  *
  * `Pace` counts bytes and ticks and never reads a clock, so it is deterministic in the simulator.
  */

@@ -3,13 +3,13 @@
  * partial snapshot (`state-machine/snapshot/partial-snapshot.ts`) does not copy the keys, but
  * refers to their versions in the store's memory.
  *
- * A partial snapshot is cheap, but it prevents the history from discarding those versions. The next
- * one is therefore taken before the history would otherwise discard anything that the last one
- * needs. This also keeps the log short.
+ * A partial snapshot is cheap, but the store's history (its list of recent changes) cannot free the
+ * versions that the snapshot refers to. To keep the history from growing, the next snapshot is
+ * taken before any of those versions is due to be freed. This also keeps the log short.
  *
- * A follower can only be sent a full snapshot. A full snapshot is replaced by a partial one as soon
- * as no follower needs it, so the next full one can reuse its memory, and a node needs space for
- * only one.
+ * A follower can only be sent a full snapshot. As soon as no follower needs the full snapshot, a
+ * partial one replaces it. The next full snapshot can then reuse the memory, so a node never needs
+ * space for two.
  */
 import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
 import type { ReplicaParts } from '../replica-options.js';

@@ -10,11 +10,11 @@
  * All watches of a feed share one position. A new watch that starts earlier rewinds the feed, and
  * the other watches skip the changes that they have already received.
  *
- * A client registers its watches at every node, but only one node serves them. A feed sends while
- * it is the serving one and the client keeps acknowledging reports. Otherwise it stays in place
- * until the history needs to discard that position. It then advances, and records which watches
- * missed a change. A watch on a range without changes therefore misses nothing, however long its
- * client is unresponsive.
+ * A client registers its watches at every node, but only one node serves them. A feed sends only at
+ * the serving node, and only while the client keeps acknowledging reports. Otherwise the feed stays
+ * in place until the history needs to discard that position. The feed then advances, and records
+ * which watches missed a change. A watch on a range without changes therefore misses nothing,
+ * however long its client is unresponsive.
  */
 import type { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';

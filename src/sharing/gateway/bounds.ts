@@ -44,8 +44,8 @@ export interface GatewayLimits {
    */
   readonly ownerEndsMax: number;
   /**
-   * The maximum number of exact revisions that the gateway holds for all clients. Any later ones
-   * are covered by a single lower bound.
+   * The maximum number of old revisions that the gateway lists individually when it asks the nodes
+   * to keep history for its clients. Any later revisions are covered by a single lower bound.
    */
   readonly sharedRevisionsMax: number;
 }

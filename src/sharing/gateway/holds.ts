@@ -1,10 +1,11 @@
 /**
- * Merges the history holds of the gateway's clients. A hold asks the nodes not to compact the old
- * revisions that a client still needs for its watches, scans and transactions.
+ * Merges the history holds of clients in other processes. A _hold_ asks the nodes not to compact
+ * the old revisions that a client still needs for its watches, scans and transactions.
  *
- * A node keeps one hold per actor (`replica/watches/history-holds.ts`), and the gateway is a single
- * actor that represents all clients in other processes. It therefore sends the nodes the union of
- * their holds. Clients are identified by their owner names.
+ * These clients reach the nodes through a socket server, the gateway. A node sees the gateway as
+ * one client, and keeps only one hold per client (`replica/watches/history-holds.ts`). The gateway
+ * therefore sends the union of its clients' holds. Each client is identified by its _owner name_,
+ * the unique name under which it owns leases and locks.
  */
 import type { ActorId } from '../../actor/space.js';
 import { clientBounds } from '../../client/bounds.js';

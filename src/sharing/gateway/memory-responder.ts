@@ -1,8 +1,8 @@
 /**
- * The gateway's fast path for single-key reads from clients in other processes. It serves them
- * directly from the leader's shared memory, as an in-process client does
- * (`state-machine/reader.ts`), so that a `get` wakes no node. The response is encoded as if a node
- * had sent it. Any read that cannot be served this way is relayed to a node.
+ * A fast path in the gateway, the socket server through which clients in other processes reach the
+ * nodes. It serves single-key reads directly from the leader's shared memory, as an in-process
+ * client does (`state-machine/reader.ts`), so that a `get` wakes no node. The response is encoded
+ * as if a node had sent it. Any read that cannot be served this way is relayed to a node.
  */
 
 import { isOneBatch } from '../../protocol/batch-check.js';

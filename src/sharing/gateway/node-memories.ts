@@ -1,8 +1,9 @@
 /**
- * The gateway's access to the shared memory of each Raft node: its keys and values, its status
- * gauges, and its timeline of revisions. This lets the gateway serve reads and status queries from
- * other processes without messaging the nodes. The supervisor sends a new set of buffers whenever a
- * node is added or removed.
+ * Gives the gateway, the socket server for clients in other processes, access to the shared memory
+ * of each Raft node: its keys and values, its status counters (gauges), and its timeline, which
+ * maps times to revisions. The gateway can thus serve reads and status queries without messaging
+ * the nodes. The supervisor, which starts the cluster's threads, sends a new set of buffers
+ * whenever a node is added or removed.
  */
 
 import { collector } from '../../base/memory/collection.js';

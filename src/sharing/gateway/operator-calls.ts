@@ -1,11 +1,11 @@
 /**
- * The gateway's implementation of operator calls, with which a tool in another process, such as the
- * CLI, inspects or changes a running cluster. `sharing/socket/operator-messages.ts` defines the
- * calls.
+ * Implements the calls with which an _operator_ (a tool in another process, such as the CLI)
+ * inspects or changes a running cluster. This code runs in the gateway, the thread that serves the
+ * cluster's socket. `sharing/socket/operator-messages.ts` defines the calls.
  *
  * Node status is read from shared memory. Logs, reports and exports are requested from a node.
- * Metrics, faults and membership changes go to the supervisor, which runs on the application's
- * thread. Arguments come from another process, so each one is validated.
+ * Metrics, faults and membership changes go to the supervisor, which manages the nodes from the
+ * application's thread. Arguments come from another process, so each one is validated.
  */
 
 import type { ActorContext } from '../../actor/behavior.js';

@@ -1,11 +1,13 @@
 /**
- * The gateway's failure detector for lease owners, which are clients of a shared store. The leader
- * asks whether an owner is alive (`replica/leases/peer-owners.ts`), and revokes its leases and
- * locks when it is not.
+ * Detects when a client of a shared store has died, so that its leases and locks can be revoked.
+ * Such a client is called their _owner_. This code runs in the gateway, the socket server to which
+ * the clients connect, and answers the leader's queries about owners
+ * (`replica/leases/peer-owners.ts`).
  *
  * An owner that is connected to the gateway is alive. For any other, the gateway connects to the
- * owner's liveness socket. The operating system accepts connections there even while the process is
- * busy or frozen, and closes them when it exits, so no timeouts or heartbeats are needed:
+ * owner's _liveness socket_, on which every client listens for this purpose. The operating system
+ * accepts connections there even while the process is busy or frozen, and closes them when it
+ * exits, so no timeouts or heartbeats are needed:
  *
  * - alive: the socket accepts the connection.
  * - dead: the socket refuses the connection, or the owner said `bye`.

@@ -1,8 +1,14 @@
 /**
- * The part of the gateway that handles clients' JSON messages (notices), as opposed to their
- * requests for the nodes. It checks the handshake of each client process, tracks the connected
- * clients and the store's history of hosts, and runs calls to the gateway itself: operator calls,
- * and `revisionAt` for starting a watch.
+ * Handles the handshakes and calls that other processes address to the gateway itself. The gateway
+ * is the socket server through which those processes reach a cluster's nodes. Their reads and
+ * writes do not pass through this file (see `relay.ts`).
+ *
+ * A call is either `revisionAt`, which finds the revision at which a watch starts, or comes from an
+ * _operator_, a tool such as `balsa top` that inspects or changes the cluster.
+ *
+ * Operators can list the connected clients and the past failovers of a shared store. This file
+ * therefore also tracks the clients, and the processes that have been the store's host. The list of
+ * hosts is not on disk, so every client keeps a copy and hands it to the next host.
  */
 
 import type { ActorContext } from '../../actor/behavior.js';
@@ -97,8 +103,8 @@ export class GatewayReception {
   }
 
   /**
-   * Updates the list of hosts and sends it to all clients, since any of them may be the one that
-   * passes it to the next host.
+   * Updates the list of hosts and sends it to all clients, because any client may be the one that
+   * passes the list to the next host.
    */
   #changeHosts(hosts: HostRun[]): void {
     if (JSON.stringify(hosts) === JSON.stringify(this.hosts)) return;

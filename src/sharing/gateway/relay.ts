@@ -1,10 +1,12 @@
 /**
- * The part of the gateway that forwards frames from clients in other processes to the Raft nodes,
- * and routes the responses back.
+ * Forwards frames (binary messages) from clients in other processes to the Raft nodes, and routes
+ * the responses back. This code runs in the gateway, the socket server to which those clients
+ * connect.
  *
  * To a node, the gateway is a single client, so the relay multiplexes like a NAT. Each request gets
- * a new correlation id, and each watch channel's topic is mapped into a range that belongs to its
- * connection. Session ids are in the frame bodies, and pass through unchanged.
+ * a new correlation id, and each _topic_ (the number that identifies a client's stream of watch
+ * messages) is mapped into a range that belongs to its connection. Session ids are in the frame
+ * bodies, and pass through unchanged.
  */
 import type { ActorContext } from '../../actor/behavior.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';

@@ -12,8 +12,8 @@ import type { SocketFolder } from '../socket/socket-folder.js';
 
 export const busyName = 'busy';
 /**
- * The longest wait. The busy process's thread may be blocked even though its gateway is already
- * serving.
+ * The longest wait. The busy process's thread may be blocked even though another of its threads is
+ * already accepting clients.
  */
 const sleepMsMax = 2_000;
 

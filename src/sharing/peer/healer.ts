@@ -3,8 +3,8 @@
  * process with the nodes), because a shared store gives the application no `restart` method.
  *
  * If restarts do not restore a majority, the cause may lie in this process, such as running out of
- * file descriptors or losing its ownership claim on the directory. The host then steps down, so
- * that another process can take over.
+ * file descriptors or losing its lock on the data directory. The host then steps down, so that
+ * another process can take over.
  */
 
 import { ExponentialBackoff } from '../../base/time/backoff.js';

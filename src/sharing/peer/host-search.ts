@@ -1,6 +1,7 @@
 /**
  * Finds the host of a shared store (the process that runs the cluster in its data directory) and
- * connects to its gateway. If there is no host, this process can become it by opening the cluster.
+ * connects to its gateway, the socket server for other processes. If there is no host, this process
+ * can become the host by opening the cluster.
  *
  *     connect to the gateway ── none ──> is a process busy? ── no ──> take the lock, and open
  *               ^                               │ yes: wait for it               │

@@ -1,7 +1,7 @@
 /**
  * Cleans up what killed processes have left in a shared store's socket directory: dead sockets,
- * lock files, and drafts (sockets that still have their temporary name). The directory can have
- * several locations, called _places_.
+ * lock files, and drafts (sockets that still have their temporary name). The processes that share a
+ * store use this directory to find each other. It can have several locations, called _places_.
  *
  * The gateway is the actor that serves the store to other processes, and each client listens on a
  * _liveness socket_ to show that it is alive. Those sockets and the gateway's own are left for the

@@ -2,10 +2,12 @@
  * The liveness socket (`LivenessSocket`) of a peer, which is one process's client of a shared
  * store.
  *
- * The peer listens on a socket named after the owner of its leases and locks. While the peer is not
- * connected to the host's gateway, the gateway connects to this socket to learn whether the process
- * is still alive (`gateway/owners.ts`). No data is exchanged. The leases last as long as the socket
- * accepts connections.
+ * A peer's leases and locks must survive a lost connection or a host failover, but must be revoked
+ * when its process dies. The peer therefore listens on a socket of its own, which has the name
+ * under which the peer owns its leases. While the peer is disconnected, the gateway (the host's
+ * socket server) connects to this socket to learn whether the process is still alive
+ * (`gateway/owners.ts`). No data is exchanged. The leases last as long as the socket accepts
+ * connections.
  */
 
 import { dirname } from 'node:path';
@@ -21,8 +23,8 @@ export interface LivenessSocket {
   /** The socket keeps the process alive whenever this group does. */
   readonly keepAlive: KeepAlive;
   /**
-   * Whether the socket was created. False for a visitor that could not create it, which a new
-   * gateway therefore cannot contact.
+   * Whether the socket was created. False for a visitor (a peer that never becomes the host) that
+   * could not create it. A new gateway cannot contact such a peer.
    */
   isShown(): boolean;
   /** Recreates the socket if its file has been removed. */

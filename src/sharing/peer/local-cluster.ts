@@ -1,7 +1,8 @@
 /**
- * Connects a peer's client to the cluster in its own process, for as long as that process is the
- * host. The client then uses the nodes' ring buffers and reads their memory directly, and `Healer`
- * restarts the nodes that fail.
+ * Connects a process's client of a shared store to the nodes in that same process, for as long as
+ * the process is the host. The client then bypasses the socket: it sends requests through ring
+ * buffers in shared memory, and reads the nodes' memory directly. Meanwhile, `Healer` restarts the
+ * nodes that fail.
  */
 import type { Clock } from '../../base/time/clock.js';
 import type { StoreReader } from '../../state-machine/reader.js';

@@ -2,16 +2,16 @@
  * A peer: one process's client of a store that several processes share through a data directory.
  * This is the entry point of `src/sharing/`.
  *
- * One process, the host, runs the Raft nodes. The others reach them through a socket (`socket/`)
- * that is served by the host's gateway actor (`gateway/`). When a peer loses its host, it searches
- * for the next one, and may become the host itself. The application keeps the same store object
- * throughout. `Peer` ties these parts together:
+ * One process, the host, runs the Raft nodes. The others reach the nodes through a socket
+ * (`socket/`). The thread that serves this socket in the host is called the gateway (`gateway/`).
+ * When a peer loses its host, it searches for the next one, and may become the host itself. The
+ * application keeps the same store object throughout. `Peer` ties these parts together:
  *
  * - `HostSearch` connects to the host, or opens the cluster in this process.
- * - `RoamingActor` routes the ordinary client's frames over the socket, or directly to the nodes if
- *   they are local.
- * - `LivenessSocket` is the liveness socket, which keeps the peer's leases alive across host
- *   failovers.
+ * - `RoamingActor` routes the store client's frames (binary messages) over the socket, or directly
+ *   to the nodes if they are local.
+ * - `LivenessSocket` shows a new host that this process is still alive, so that its leases survive
+ *   a failover.
  * - `GatewayCalls` makes calls to the gateway itself.
  * - `LocalCluster` connects the client to the nodes while this peer is the host.
  */
@@ -259,7 +259,8 @@ export class Peer<Store extends EmbeddedClient> implements PeerView {
       const graceMs = Math.max(this.#plan.graceMs, this.#yielding ? steppedDownMs : 0);
       await this.#yielding;
       this.#yielding = undefined;
-      // A new gateway connects to every liveness socket, so a visit signals that there is a host.
+      // A new gateway connects to every liveness socket, so an incoming connection signals that
+      // there is a host.
       const visit = this.#livenessSocket.nextVisit();
       let found: Found | undefined;
       try {

@@ -1,15 +1,16 @@
 /**
  * The transport under the client of a shared store, whose cluster can move from one process to
  * another. It implements the same `ClientActor` interface as an in-process actor, so the ordinary
- * client works unchanged. Frames go over the socket to the host process, or through the nodes' ring
- * buffers if the cluster runs in this process.
+ * client works unchanged. Frames (binary messages) go over the socket to the host process, or
+ * through the nodes' ring buffers if the cluster runs in this process.
  *
  * To the client, a host failover looks like a restart of all nodes: they go down, and come back
- * with higher incarnation numbers. The client therefore resends its writes within their sessions
- * and resumes its watches, as after any crash.
+ * with higher incarnation numbers, which count a node's starts. The client therefore resends its
+ * writes within their sessions and resumes its watches, as after any crash.
  *
- * The client keeps one member table across all hosts. It is a copy of what the gateway last sent,
- * or of the real table if the cluster is in this process.
+ * The client keeps one member table (the list of nodes) across all hosts. The table is a copy of
+ * the list that the host's socket server, the gateway, last sent, or of the real table if the
+ * cluster is in this process.
  */
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';

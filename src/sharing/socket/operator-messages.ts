@@ -7,8 +7,8 @@
  *                                    ──> a node          its log, a report, an export
  *                                    ──> the supervisor  network state, faults, membership changes
  *
- * Only calls to the supervisor need the application's thread, so the others work while it is
- * blocked.
+ * The supervisor manages the nodes from the application's thread. Only the calls that go to the
+ * supervisor need that thread, so the others work even while it is blocked.
  */
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';

@@ -1,11 +1,12 @@
 /**
- * Mutual authentication between a client and a store's gateway on Windows, where sockets are named
- * pipes. It admits only processes that can read the data directory.
+ * Mutual authentication between a client and a store's gateway (its socket server for other
+ * processes) on Windows, where sockets are named pipes. Only processes that can read the data
+ * directory are admitted.
  *
  * Directory permissions do not protect a named pipe: any user can list its name, connect to it, or
  * take the name while it is free. The gateway therefore writes two secrets to a key file in the
- * socket directory. The client sends one in its hello, and the gateway sends the other in its
- * welcome.
+ * socket directory. During the handshake, the client sends one secret in its `hello`, and the
+ * gateway sends the other in its `welcome`.
  *
  * Each gateway generates new secrets, and writes them only after it owns the pipe. A client reads
  * them only after it has connected. A client that connects to an impostor's pipe therefore reveals

@@ -1,6 +1,6 @@
 /**
  * Tracks which processes are using a shared store, and which have been its host (the process that
- * runs the nodes), so that operators can see clients and host failovers.
+ * runs the nodes), so that tools such as the CLI can show clients and host failovers.
  *
  * None of this is stored on disk. Each client process passes its list of hosts to the next host,
  * which merges the lists, so the history survives as long as any of those processes does.

@@ -1,7 +1,8 @@
 /**
  * The socket directory (`.sockets`) inside a data directory, where the processes that use a store
  * find each other. Only its owner can access it, and it exists only while the data directory is in
- * use.
+ * use. The _gateway_ is the server through which other processes reach the nodes. A _liveness
+ * socket_ shows, by accepting connections, that a client's process is still alive.
  *
  *     host          the gateway of the running cluster, to which clients connect
  *     host.crashed  an empty file that replaces `host` after an exit with an error

@@ -1,5 +1,6 @@
 /**
- * The state machine's handlers for the clock commands that a leader writes to the log.
+ * The state machine's handlers for the clock commands that a leader writes to the log. The state
+ * machine never reads a real clock, because all nodes must compute the same results.
  *
  * `op.clock` is every leader's first command. It carries the leader's settings and the id of the
  * current _run_, the period from the cluster's start to its stop. A new run id means that the

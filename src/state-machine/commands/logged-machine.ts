@@ -1,7 +1,8 @@
 /**
  * Finds the custom (user-supplied) state machine that must apply a log entry. The settings in the
  * log, not this node's options, determine which state machines and versions were in force at that
- * entry, so that every replay gives the same results. A node whose code does not match throws.
+ * entry, so that every replay gives the same results. If this node's code does not match those
+ * settings, the lookup throws.
  */
 import { RaftError } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';

@@ -12,8 +12,9 @@
  *     otherwise   the reason             refused          refused
  *
  * A thrown error is recorded too. The CLI replays a log without the code of its state machines, so
- * it cannot know which commands threw, and yet it must arrive at the same revisions. For the same
- * reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
+ * it cannot know which commands threw, and yet it must arrive at the same revisions as the
+ * application. For the same reason, only the leader counts the bytes of these records
+ * (`replica/store-limit.ts`).
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';

@@ -3,14 +3,16 @@
  * values of another. The slab allocator gives each block of pages to a single size class, and can
  * free a block only when it is empty (`memory/slab.ts`).
  *
- * Pages stay resident once they have been used. Defragmentation therefore starts only when the free
- * pages among them are running out even though blocks have many gaps. The allocator then marks the
- * surplus blocks as draining, and the defragmenter walks the hash table once, a few keys at a time,
- * and moves the values out of those blocks.
+ * Pages stay resident once they have been used, so freeing them helps only if they are needed
+ * again. Defragmentation therefore starts only when few resident pages are free even though blocks
+ * have many gaps. The allocator then marks the surplus blocks as _draining_ (closed to new values),
+ * and the defragmenter walks the hash table once, a few keys at a time, and moves the values out of
+ * those blocks.
  *
- * A version (one value of a key) can move only after its change has left the history, because then
- * only its key points to it. A reader in another thread detects the move the same way as a moved
- * key: the sequence number of that part of the hash table changes.
+ * A version (one value of a key) can move only after its change has left the history (the list of
+ * recent changes), because then only its key points to the version. A reader in another thread
+ * detects the move the same way as a moved key: the sequence number of that part of the hash table
+ * changes.
  */
 import { advanceSequence, fence } from '../../base/memory/fences.js';
 import type { Address, Pages } from '../memory/memory.js';

@@ -10,10 +10,10 @@
  * Each change points to the version (the value of a key) that it created, and that version points
  * to the previous one. The state at any revision from `oldest` on can therefore be read.
  *
- * `forget` discards changes from the old end. A change is _due_ for that once it is beyond the size
- * limit or has been compacted. Three things can keep it longer: `held` (a slow reader, up to
- * `historyBytesMax`), a `pin` (a snapshot or digest, without limit), and `unread` (watches that
- * have not seen it yet).
+ * `forget` discards changes from the old end. A change is _due_ to be discarded once it is beyond
+ * the size limit or has been compacted. Three things can keep a change longer: `held` (a slow
+ * reader, up to `historyBytesMax`), a `pin` (a snapshot or digest, without limit), and `unread`
+ * (watches that have not seen it yet).
  */
 import type { Address } from '../memory/memory.js';
 

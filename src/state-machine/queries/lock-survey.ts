@@ -1,7 +1,7 @@
 /**
- * Builds the report on a store's locks for operator tools: which locks are the most contended, who
- * holds them, and who is waiting. The scan is a generator (`Work`) that pauses after each page of
- * the lock table, so that it does not block the node.
+ * Builds the report on a store's locks (a _survey_) for tools such as the dashboard: which locks
+ * are the most contended, who holds them, and who is waiting. The scan is a generator (`Work`) that
+ * pauses after each page of the lock table, so that it does not block the node.
  */
 import type { LockRow } from '../leases/lock-table.js';
 import type { StateMachine } from '../state-machine.js';

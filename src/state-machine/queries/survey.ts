@@ -1,5 +1,5 @@
 /**
- * Builds the reports on a store's keys for operator tools such as the dashboard: which prefixes
+ * Builds the reports on a store's keys (_surveys_) for tools such as the dashboard: which prefixes
  * take the most space, and one page of a key listing.
  *
  * Both reports scan a limited number of keys per iteration of the node's loop, and copy no values.

@@ -1,12 +1,12 @@
 /**
  * Lets CLI commands replay the log correctly without the user's custom state machine.
  *
- * A node stops partway through a batch, and defers the rest, when the state machine's results
- * exceed the client's response budget (`deferral.ts`). The CLI runs a placeholder state machine
- * that produces no results, so it would apply the whole batch and diverge. To prevent this, the
- * leader follows the batch with a marker (`op.deferral`) that records how many commands were
- * applied. A node with a placeholder looks ahead in the log for these markers. On other nodes they
- * have no effect on the state.
+ * A node stops partway through a batch, and defers the rest (leaves it for the client to resend),
+ * when the state machine's results exceed the client's response budget (`deferral.ts`). The CLI
+ * runs a placeholder state machine that produces no results, so it would apply the whole batch and
+ * diverge. To prevent this, the leader follows the batch with a marker (`op.deferral`) that records
+ * how many commands were applied. A node with a placeholder looks ahead in the log for these
+ * markers. On other nodes they have no effect on the state.
  *
  * The batch that follows a deferral is likely to be deferred again, so it always gets a marker. If
  * the process was killed before that marker was logged, a placeholder throws rather than guess.

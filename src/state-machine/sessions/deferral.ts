@@ -3,11 +3,12 @@
  * later. Deferring keeps the responses that sessions cache for retries within the limits of
  * `response-limits.ts`. A call is a single command, or an atomic group of commands.
  *
- * While the sessions are crowded (over their combined limit), a batch is applied call by call until
- * its response has filled its session's share. The response then has fewer outcomes than the batch
- * has commands, and the rest counts as a deferred batch. This way, only the actual size of a
- * response makes a call wait. Commands for custom state machines are always applied like this,
- * because even a short one may have a long result. Any other batch stops once its response is long.
+ * The size of a response is known only once its calls have been applied. While the sessions are
+ * _crowded_ (over their combined limit), a batch is applied call by call until its response has
+ * filled its session's share. The response then has fewer outcomes than the batch has commands, and
+ * the rest counts as a deferred batch. This way, only the actual size of a response makes a call
+ * wait. Commands for custom state machines are always applied like this, because even a short one
+ * may have a long result. Any other batch stops once its response is long.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';

@@ -1,7 +1,8 @@
 /**
- * Remembers named client sessions that were evicted to make space for others. Their cached
- * responses are gone, but the highest serial number is kept, which is enough to reject a retry
- * instead of applying it twice.
+ * Remembers named client sessions that were evicted to make space for others. A session caches the
+ * responses to a client's writes by serial number, so that a retry is not applied twice, and a
+ * named one can be resumed after the client restarts. Eviction drops the responses, but the highest
+ * serial number is kept here, which is enough to reject a retry.
  *
  *     shard 0     | hash | serial | usedAtMs | hash | serial | usedAtMs | …    sorted by hash
  *     shard 1     | …

@@ -1,13 +1,14 @@
 /**
- * Limits the memory that client sessions use to cache responses for retries. A client that is still
- * waiting for its responses is slowed down, so that it does not lose them.
+ * Limits the memory that client sessions use to cache responses for retries. Dropping a response
+ * that the client has not received would leave the outcome of its write unknown, so such a client
+ * is slowed down instead.
  *
  * The size of a response is unknown until its batch is applied. A session may therefore cache a few
  * MiB of responses that its client has not acknowledged, and after that its next batch is
- * _deferred_: it is not applied, and its response says so. All later batches are deferred too,
- * until the client has acknowledged that response. The client then resends them in order, under new
- * serial numbers. While all sessions together cache too much, a batch may also be deferred in part
- * (`deferral.ts`).
+ * _deferred_: the batch is not applied, and its response says so. All later batches are deferred
+ * too, until the client has acknowledged that response. The client then resends the deferred
+ * batches in order, under new serial numbers. While all sessions together cache too much, a batch
+ * may also be deferred in part (`deferral.ts`).
  *
  * The numbers here affect the results of commands, so they are part of the versioned rules for
  * applying the log (`settings.ts`).

@@ -5,7 +5,8 @@
  *     metadata │ leases │ import │ state machines │ keys as of `from` │ changes up to now │ end
  *
  * A snapshot captures one moment, but is produced a piece at a time while the store keeps changing.
- * That works because keys are multi-versioned, and the snapshot pins its revision in the history.
+ * That works because keys are multi-versioned, and the snapshot _pins_ its revision in the history
+ * (the list of recent changes), so that the versions that it needs are not freed.
  *
  * The keys are written as of an earlier revision, `from`, and followed by the changes since then,
  * as many as there is space for. A node that starts from the snapshot therefore has recent history,
