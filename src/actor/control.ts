@@ -1,8 +1,8 @@
 /**
  * The actor runtime's control plane: infrequent remote procedure calls over a `MessagePort`, from
- * the supervisor to an actor's thread. They carry lifecycle requests (`ready`, `close`), link
- * updates and `Child.call`. Regular traffic between actors uses the shared-memory mailboxes
- * instead.
+ * the supervisor, which starts and monitors the actors, to an actor's thread. The calls carry
+ * lifecycle requests (`ready`, `close`), link updates and `Child.call`. Regular traffic between
+ * actors uses the shared-memory mailboxes instead.
  *
  * The calls use Comlink, and no other file imports it. This wrapper closes three gaps in Comlink: a
  * call to a dead thread stays pending forever, an error loses its code and details in transit, and

@@ -1,7 +1,8 @@
 /**
  * Guests of the actor runtime. A guest is an actor that runs in a thread that its supervisor did
  * not start, such as the main thread or a worker in the application's own pool. It can exchange
- * messages with the supervisor's other actors.
+ * messages with the supervisor's other actors. An actor is a task with a mailbox, and a supervisor
+ * starts actors and connects them to each other.
  *
  *     const port = supervisor.openPort([counter.actor]);
  *     worker.postMessage(port);

@@ -1,12 +1,14 @@
 /**
  * The actor runtime's implementation of `ActorContext`: the state of one running actor, in the
- * thread where it runs. Supervised actors, guests and the supervisor itself each have one per
- * incarnation (one run, from a start to its death).
+ * thread where it runs. Supervised actors, guests (actors in threads that the supervisor did not
+ * start) and the supervisor itself each have one `RunningActor` per incarnation (one run, from a
+ * start to its death).
  *
  * A `RunningActor` is built from the `ActorRecord` that the supervisor sends. It opens the actor's
- * links, as a mailbox for incoming frames and a `LinkWriter` for each peer. `run` then registers
- * the actor's behavior with the thread's `Loop`. From then on, the supervisor reports new links and
- * dead peers through `control`, until `close` stops the actor gracefully or `abandon` kills it.
+ * links (one-way channels in shared memory), as a mailbox for incoming frames (binary messages) and
+ * a `LinkWriter` for each peer. `run` then registers the actor's behavior with the thread's `Loop`.
+ * From then on, the supervisor reports new links and dead peers through `control`, until `close`
+ * stops the actor gracefully or `abandon` kills it.
  */
 
 import { isRaftError } from '../base/errors.js';

@@ -4,8 +4,8 @@
  * when they skip ahead.
  *
  * The clock's rate and offset (its `Pace`) are in shared memory, protected by a sequence lock with
- * a single writer. All threads therefore switch pace at the same moment, and their clocks never
- * drift apart. Raft's read leases depend on that (`raft/reads/lease.ts`).
+ * a single writer. All threads therefore switch pace at the same moment. Otherwise their clocks
+ * would drift apart, and Raft's read leases would be unsafe (`raft/reads/lease.ts`).
  */
 
 import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.js';

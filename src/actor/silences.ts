@@ -8,9 +8,10 @@
  * The client and the leader then measure the same silence on the same clock, and each expires its
  * own side of the lease (`client/leases/lapses.ts`, `replica/leases/silent-leases.ts`).
  *
- * Invariant: the client observes a silence at least as long as any that a leader has observed. This
- * holds because the leader reads the clock before the silent flag, whereas ending a silence clears
- * the flag before reading the clock.
+ * If the leader revoked a lease that the client still considered valid, the client would never
+ * learn of its loss. An invariant prevents that: the client observes a silence at least as long as
+ * any that a leader has observed. This holds because the leader reads the clock before the silent
+ * flag, whereas ending a silence clears the flag before reading the clock.
  */
 import { addFenced, exchangeFenced } from '../base/memory/fences.js';
 import type { Clock } from '../base/time/clock.js';

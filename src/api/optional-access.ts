@@ -1,8 +1,8 @@
 /**
  * Internal markers with which the job queue or the cache tells the store that part of a call is
- * optional. The queue uses the first two for its own keys inside an application's transaction, so
- * that those keys never push the transaction over its size limits. The cache uses the other two to
- * make its scans cheaper.
+ * optional. The queue uses `optionalRead` and `optionalWrite` for its own keys inside an
+ * application's transaction, so that those keys never push the transaction over its size limits.
+ * The cache uses the other two to make its scans cheaper.
  */
 import type { StoreEntry } from './store.js';
 

@@ -1,7 +1,7 @@
 /**
  * The binary format in which a node reports the state of a client's lock requests: whether each is
  * waiting, holds its lock, or has ended. A message is a sequence of updates with three numbers
- * each:
+ * each. The _local lease id_ is the number by which the client identifies its request:
  *
  *     | local lease id | fencing token | state |
  *     | f64            | f64           | f64   |

@@ -1,7 +1,8 @@
 /**
  * The binary form of a receipt, which records what a batch of commands did to one custom state
- * machine. `state-machine/receipts.ts` creates and checks receipts, and
- * `replica/node/receipt-file.ts` stores them.
+ * machine. When the log is replayed, receipts reveal whether changed code gives different results.
+ * `state-machine/receipts.ts` creates and checks receipts, and `replica/node/receipt-file.ts`
+ * stores them.
  *
  *     index f64 | term f64 | commands u32 | machine u32 | source u32 | results u32 | state u32 |
  *     configuration u32 | crc u32

@@ -15,6 +15,7 @@
  *               | f64 | f64 | f64      |
  *
  * In a request, `closed` and `opened` are the numbers of ids and watches that follow the header.
+ * `covered` is the revision up to which the watches have received all their changes.
  */
 import { EntryReader } from './entry.js';
 import type { PieceBuffer } from './snapshot-format.js';

@@ -1,7 +1,8 @@
 /**
- * Log compaction (§7). The caller reports how far it has applied the log and which snapshot it has
- * saved, and may then discard the entries that both cover. Sending a snapshot to a follower is in
- * `snapshot.ts`.
+ * Log compaction (§7) in the Raft core, which implements the algorithm but does no I/O. The code
+ * that drives the core (the _caller_) reports how far it has applied the log and which snapshot it
+ * has saved. The caller may then discard the entries that are both applied and in that snapshot.
+ * Sending a snapshot to a follower is in `snapshot.ts`.
  */
 import { assert } from './assert.js';
 import { compactThrough } from './log.js';

@@ -4,8 +4,8 @@
  * In Figure 2 of the Raft paper, every heartbeat is an AppendEntries with all unacknowledged
  * entries. That recovers quickly, but floods a link that is merely slow. Here, a follower with
  * unacknowledged entries also gets an AppendEntries with every heartbeat, but normally only as a
- * "check". A check repeats no entries and arrives after them, so the follower rejects it if they
- * were lost.
+ * "check". A check repeats no entries. It arrives after the unacknowledged entries, so the follower
+ * rejects the check if those entries were lost.
  *
  * On a link that keeps losing entries, the leader sends a "resend" instead, which repeats the
  * entries as in the paper. Each follower's `lossScore` tracks its recent losses, and determines how

@@ -1,7 +1,7 @@
 /**
  * Assembles the public `NodeStatus` and `ClusterStatus` objects from the _gauges_ that each node
- * publishes in shared memory (role, term, commit index and so on). Both the cluster's supervisor
- * and the gateway, which serves other processes, report status this way.
+ * publishes in shared memory (role, term, commit index and so on). The same code reports the status
+ * in the cluster's own process and, through its socket, to other processes.
  */
 import type { Configuration } from '../raft/index.js';
 import type { Gauges } from '../replica/gauges.js';

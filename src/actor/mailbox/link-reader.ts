@@ -1,4 +1,7 @@
-/** The receiving end of a link (`link.ts`). A `Mailbox` has one for each incoming link. */
+/**
+ * The receiving end of a link, the one-way channel in shared memory that carries messages from one
+ * actor to another (`link.ts`). An actor's `Mailbox` has one `LinkReader` for each incoming link.
+ */
 import type { ActorId } from '../space.js';
 import { type LinkBuffers, LinkMemory } from './link.js';
 import { RingReader } from './ring.js';

@@ -1,6 +1,10 @@
 /**
- * The sending end of a link (`link.ts`). It reserves space for a frame in one of the link's rings,
- * or in those of the detour while the link is routed, and wakes the receiver.
+ * The sending end of a link, the one-way channel in shared memory that carries frames (binary
+ * messages) from one actor to another (`link.ts`). `LinkWriter` reserves space for a frame in one
+ * of the link's ring buffers, and wakes the receiver.
+ *
+ * While network faults are injected into a link, it is _routed_: the writer sends its frames on a
+ * _detour_ through a router, which applies the faults.
  */
 import { setBytes } from '../../base/memory/shared-copy.js';
 import type { ActorId, Space } from '../space.js';

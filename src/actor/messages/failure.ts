@@ -1,5 +1,6 @@
 /**
- * The ways in which a `tell` or an `ask` can fail, and the errors that report them.
+ * The ways in which a `tell` (a one-way message to an actor) or an `ask` (a request) can fail, and
+ * the errors that report them.
  *
  * Every error says whether the handler may have run. The outcome is `rejected` only if the message
  * never reached its handler, and `unknown` in all other cases.

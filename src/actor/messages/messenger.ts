@@ -1,6 +1,7 @@
 /**
  * Implements the actor runtime's `tell` (send and forget) and `ask` (request and response) on top
- * of the binary frames that links carry. A message can be any cloneable value.
+ * of frames, the binary messages that actors exchange through ring buffers in shared memory. A
+ * message can be any cloneable value.
  *
  * Every actor has one `Messenger`. It gives each request a correlation id, and remembers which
  * incarnation (run) of the peer the request went to. Each request settles exactly once: by its

@@ -1,11 +1,12 @@
 /**
- * Sends an actor's responses to `ask` requests. A response that finds the requester's ring buffer
- * full waits here, in order, until `flush` can send it. A handler's response is dropped only if its
- * requester is gone, and one that can never fit is replaced by a failure that says so.
+ * Sends an actor's responses to requests (`ask`) from other actors. Messages travel through
+ * fixed-size ring buffers. If the requester's buffer is full, the response waits here, in order,
+ * until `flush` can send it. A handler's response is dropped only if its requester is gone. A
+ * response that is too large to ever fit is replaced by a failure that says so.
  *
- * The messenger bounds the queue by rejecting new requests (`isBacklogged`). It cannot simply stop
- * reading them: responses arrive in the same ring, so two actors that ask each other would
- * deadlock.
+ * The actor's `Messenger` limits this queue by rejecting new requests (`isBacklogged`). Simply not
+ * reading requests is not an option: responses arrive in the same ring buffer, so two actors that
+ * ask each other would deadlock.
  */
 import { deserialize, serialize } from 'node:v8';
 import { messageKinds } from '../mailbox/envelope.js';

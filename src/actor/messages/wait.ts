@@ -1,6 +1,7 @@
 /**
  * `Wait`, the caller's side of one pending request to an actor: a promise with an optional timeout
- * and abort signal. Both `ask` and control calls use it. The owner resolves it with the response,
+ * and abort signal. Both requests sent as messages (`ask`) and the supervisor's calls
+ * (`../control.ts`) use it. The code that sent the request resolves the `Wait` with the response,
  * or rejects it if the actor dies. The promise settles once, with whichever outcome comes first.
  */
 

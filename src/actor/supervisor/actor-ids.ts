@@ -3,8 +3,9 @@
  *
  * An id is an index into the memory that all actors share (`../space.ts`), so there is a fixed
  * number of them and freed ids are reused. Id 0 is the supervisor, and the highest id may be
- * reserved for a router. An incarnation is one run of an actor, from start to exit. The count
- * continues when an id is reused, so an id and an incarnation together identify a single run.
+ * reserved for a router, which relays messages in order to inject network faults. An incarnation is
+ * one run of an actor, from start to exit. The count continues when an id is reused, so an id and
+ * an incarnation together identify a single run.
  */
 import { rejected } from '../request-errors.js';
 import { type ActorId, supervisorId } from '../space.js';

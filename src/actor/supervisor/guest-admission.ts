@@ -1,7 +1,8 @@
 /**
- * Admits a guest to a supervisor: gives it an actor id, connects it to its peers, and sends it the
- * record that it starts from. From then on, `guests.ts` tracks it. The guest's side of the protocol
- * is in `../guest.ts`.
+ * Admits a _guest_: an actor that runs in a thread that the supervisor did not start, such as a
+ * worker of the application. The supervisor gives the guest an actor id, connects it to the actors
+ * that it may talk to (its peers), and sends it its startup data. From then on, `guests.ts` tracks
+ * the guest. The guest's side of the protocol is in `../guest.ts`.
  */
 import type { MessagePort } from 'node:worker_threads';
 import { packError } from '../../base/errors.js';

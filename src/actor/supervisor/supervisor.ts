@@ -8,9 +8,9 @@
  * `guest-admission.ts` and `guests.ts`.
  *
  * The supervisor is also an actor itself, with id 0 and a link to and from every other actor.
- * Frames between two actors normally bypass it. If their link is set to "routed", they go through
- * its mailbox (`relay.ts`), or through a separate router, so that network faults can be applied to
- * them.
+ * Frames (binary messages) between two actors normally bypass the supervisor. If their link is set
+ * to "routed", they go through its mailbox (`relay.ts`), or through a separate router, so that
+ * network faults can be applied to them.
  */
 
 import { type MessagePort, threadId } from 'node:worker_threads';

@@ -1,7 +1,7 @@
 /**
  * The supervisor's handle to one incarnation of a child actor, that is, one run from a start to its
- * death. `Thread` starts the actor, waits until it is ready, forwards control calls, stops or kills
- * it, and reports how it died. A restart creates a new `Thread`.
+ * death. `Thread` starts the actor, waits until it is ready, forwards the supervisor's calls to it
+ * (`../control.ts`), stops or kills it, and reports how it died. A restart creates a new `Thread`.
  *
  *     starting ──ready──▶ ready ──stop──▶ stopping ──▶ ended
  *         └──────────────── kill, an error, an exit ────▶

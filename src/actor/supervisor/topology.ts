@@ -1,7 +1,8 @@
 /**
  * Which actors a supervisor has, and how they are connected. `Topology` owns their ids
- * (`actor-ids.ts`) and links (`../mailbox/links.ts`), and notifies running actors of new links and
- * dead peers through control calls (`../control.ts`). The `Supervisor` validates the arguments.
+ * (`actor-ids.ts`) and links, the one-way channels between them (`../mailbox/links.ts`). It
+ * notifies running actors of new links and dead peers through calls over a `MessagePort`
+ * (`../control.ts`). The `Supervisor` validates the arguments.
  */
 import { isRaftError } from '../../base/errors.js';
 import type { Clock } from '../../base/time/clock.js';

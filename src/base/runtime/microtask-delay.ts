@@ -1,5 +1,6 @@
 /**
- * Waits for a number of microtasks on behalf of many concurrent callers.
+ * Waits for a number of microtasks, so that promise chains that are already running can make
+ * progress first. Many concurrent callers can share one wait.
  *
  * A loop of `await undefined` allocates a promise and two closures in each step. Callers that begin
  * to wait before the loop's first step has run therefore share that loop. Microtasks run in FIFO

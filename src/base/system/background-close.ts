@@ -3,9 +3,9 @@
  * deleted file frees its blocks, which takes tens of milliseconds for a large file.
  *
  * When a worker thread exits, Node.js cancels its queued requests, and a cancelled `fs.close` leaks
- * the descriptor. To keep that from happening in a busy pool, an `fstat` request goes first, and
- * `fs.close` is called only when it has returned. Until then, the descriptor can still be closed
- * synchronously with `closeWaitingDescriptors`.
+ * the descriptor. To keep a close from waiting in the queue of a busy pool, an `fstat` request goes
+ * first, and `fs.close` is called only when the `fstat` has returned. Until then, the descriptor
+ * can still be closed synchronously with `closeWaitingDescriptors`.
  */
 import { close, closeSync, fstat } from 'node:fs';
 import { tryOrUndefined } from '../errors.js';

@@ -13,7 +13,8 @@
  *
  * A dedicated thread keeps a busy application from delaying frames. Partitions alone do not need
  * one, because they let no frame through. An application callback must see each frame before it is
- * delivered, and cannot be moved to another thread, so the router has to come back to it.
+ * delivered, and cannot be moved to another thread, so the router then has to return to the
+ * application's thread.
  */
 import type { ActorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';

@@ -1,10 +1,10 @@
 /**
- * Runs the `Router`, which applies injected network faults to frames, in the application's thread.
- * `router-thread.ts` is the alternative that uses a dedicated thread.
+ * Runs the `Router`, which applies injected network faults to frames (messages in transit), in the
+ * application's thread. `router-thread.ts` is the alternative that uses a dedicated thread.
  *
- * The router has neither a timer nor a loop. This class registers it with the supervisor's actor
- * loop, so that it runs when frames arrive, and sets an alarm for the time when the next delayed
- * frame is due.
+ * The router has neither a timer nor a loop. This class registers it with the message loop of the
+ * supervisor (which manages the nodes from that thread), so that the router runs when frames
+ * arrive. The class also sets an alarm for the time when the next delayed frame is due.
  */
 import { throwUncaught } from '../../actor/actor.js';
 import type { Loop } from '../../actor/loop.js';

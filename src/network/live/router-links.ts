@@ -5,8 +5,9 @@
  *
  * - Links from the endpoints (nodes and clients) to the router, which feed its mailbox.
  * - Links from the router to each endpoint, on which it forwards frames.
- * - Direct links between endpoints. The router switches these between direct and routed delivery,
- *   and records on them when it drops a routed frame.
+ * - Direct links between endpoints. While a fault affects such a link, the router marks it as
+ *   _routed_, and its frames take a detour through the router. The router also records on the link
+ *   when it drops one of those frames.
  */
 import { type LinkBuffers, LinkMemory } from '../../actor/mailbox/link.js';
 import { LinkWriter } from '../../actor/mailbox/link-writer.js';

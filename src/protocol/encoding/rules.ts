@@ -1,7 +1,7 @@
 /**
- * The rule sets of the `balsa` codec, which determine which objects it rejects and which details it
- * preserves. There are several, because bytes that earlier releases compare, hash or read must not
- * change.
+ * The rule sets of the `balsa` codec, the default way to serialize values. A rule set determines
+ * which objects the codec rejects and which details it preserves. There are several, because bytes
+ * that earlier releases compare, hash or read must not change.
  */
 import { RaftError } from '../../base/errors.js';
 import { rejectHiddenState, rejectToJson } from './hidden-state.js';

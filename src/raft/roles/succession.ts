@@ -1,6 +1,8 @@
 /**
- * Shortens the election after a leader is known to have stopped, so that the nodes need not wait
- * for its lease or for an election timeout. `Raft.leaderEnded` documents the options.
+ * Shortens the election after a leader is known to have stopped. Normally, followers wait for an
+ * election timeout before they campaign, and refuse to vote while the old leader may still be
+ * serving reads under its lease. Neither wait is needed if the leader is certainly gone.
+ * `Raft.leaderEnded` documents the options.
  */
 import type { RaftState } from '../state.js';
 import { campaignAsSuccessor } from './candidate.js';

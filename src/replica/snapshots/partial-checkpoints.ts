@@ -5,7 +5,7 @@
  *
  * A partial snapshot is cheap, but the store's history (its list of recent changes) cannot free the
  * versions that the snapshot refers to. To keep the history from growing, the next snapshot is
- * taken before any of those versions is due to be freed. This also keeps the log short.
+ * normally taken before any of those versions is due to be freed. This also keeps the log short.
  *
  * A follower can only be sent a full snapshot. As soon as no follower needs the full snapshot, a
  * partial one replaces it. The next full snapshot can then reuse the memory, so a node never needs

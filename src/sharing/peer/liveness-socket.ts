@@ -3,9 +3,9 @@
  * store.
  *
  * A peer's leases and locks must survive a lost connection or a host failover, but must be revoked
- * when its process dies. The peer therefore listens on a socket of its own, which has the name
- * under which the peer owns its leases. While the peer is disconnected, the gateway (the host's
- * socket server) connects to this socket to learn whether the process is still alive
+ * when its process dies. The peer therefore listens on a dedicated socket, which has the name under
+ * which the peer owns its leases. While the peer is disconnected, the gateway (the host's socket
+ * server) connects to this socket to learn whether the process is still alive
  * (`gateway/owners.ts`). No data is exchanged. The leases last as long as the socket accepts
  * connections.
  */

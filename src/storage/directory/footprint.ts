@@ -3,8 +3,8 @@
  *
  * Some problems show only once the nodes run, such as a state machine that does not load or does
  * not match the data. By then a new cluster has already been bootstrapped or restored from a
- * backup. Its files and directories can be removed again, unless another process may have written
- * to them.
+ * backup. The files and directories that the start created (its _footprint_) can be removed again,
+ * unless another process may have written to them.
  */
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';

@@ -1,7 +1,8 @@
 /**
  * Atomically replaces all files in a node's data directory, so that a crash at any moment leaves
  * either the old files or the new ones. Format upgrades, backup imports and cluster recovery use
- * it. There are three steps:
+ * it. The switch is recorded in the directory's _identity file_ (`identity.json`), which names its
+ * cluster and node. There are three steps:
  *
  *     stage    write the new files as NAME.staged, with the identity file last
  *     commit   rename the staged identity, whose state is "replacing", over the old one

@@ -1,13 +1,15 @@
 /**
  * Creates the data directories of a new cluster from a backup, in two phases:
  *
- * 1. Each directory gets an identity file with the state "restoring", a log and the snapshot.
+ * 1. Each directory gets an identity file (`identity.json`, which names its cluster and node) with
+ *    the state "restoring", a log and the snapshot.
  * 2. Each identity is changed to "founded".
  *
  * Every node starts with its own copy of the snapshot, so none has to be sent. By the time the
- * first directory is "founded", all of them are complete. Before that they belong to no cluster,
- * and only another restore may use them. Otherwise the nodes that have no state yet could elect one
- * of themselves.
+ * first directory is "founded", all of them are complete. The two phases protect against a crash
+ * partway through: if a partly restored cluster could start, the nodes without data could elect one
+ * of themselves. Until a directory is "founded", the directories therefore belong to no cluster,
+ * and only another restore may use them.
  *
  * The functions are generators that yield between disk operations.
  * `cluster/directories/in-steps.ts` runs them without blocking the thread.

@@ -9,9 +9,9 @@
  * 1. Values that must change together (the term with the vote, and all of the bounds) are kept in a
  *    `DoubleBufferedRecord`, where one atomic store makes the new values valid.
  * 2. Index rows, payloads and snapshots are written only to memory outside the current bounds.
- * 3. Growing therefore publishes last, and shrinking publishes first. `append` writes payloads and
- *    rows before the new bounds, and trimmed or conflicting entries leave the bounds before their
- *    memory is reused.
+ * 3. New bounds are therefore stored last when the log grows, and first when it shrinks. `append`
+ *    writes payloads and rows before the new bounds, and trimmed or conflicting entries leave the
+ *    bounds before their memory is reused.
  *
  * Opening reads the bounds and the rows within them, and ignores everything else in the memory.
  */

@@ -3,9 +3,10 @@
  * neither modify files nor acknowledge writes.
  *
  * A process owns a directory for as long as its ownership claim (a lock file) exists, and an
- * operator can revoke that claim while the process is still running. `Fence.disk` wraps the file
- * system to check for the file before each modification, and `Fence.loss` checks again before a
- * write is acknowledged.
+ * administrator can revoke that claim with `balsa unlock` while the process is still running.
+ * Another process may then open the directory, and both would write to the same files. `Fence.disk`
+ * wraps the file system to check for the lock file before each modification, and `Fence.loss`
+ * checks again before a write is acknowledged.
  */
 
 import { whenFreeSync } from '../../base/system/held-files.js';

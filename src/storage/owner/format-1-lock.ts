@@ -1,8 +1,9 @@
 /**
  * Reads and acquires the data directory lock of balsa's oldest release (data format 1).
  *
- * That release does not know about the locks of later releases. Its lock is honoured as well, so
- * that an upgrade never replaces files that an old process is writing to or is about to write to.
+ * That release does not know about the locks of later releases. Later releases therefore honor the
+ * old lock as well, so that an upgrade never replaces files that an old process is writing to or is
+ * about to write to.
  *
  * The lock is a series of files named `holder-N.lock`. The file with the highest number describes
  * the process that owns the directory, or is empty if the lock was released.

@@ -2,7 +2,8 @@
  * Forcibly unlocks a data directory whose owner cannot be proven dead. This implements
  * `balsa unlock`.
  *
- * The operator may be wrong, and the owner may still be running, so revocation takes three steps:
+ * The owner is the process that holds the directory's lock. The person who unlocks it may be wrong,
+ * and the owner may still be running, so revocation takes three steps:
  *
  * 1. Rename the owner's claim (its lock file). From then on the owner acknowledges no writes
  *    (`fence.ts`), while the renamed claim still keeps other processes out.

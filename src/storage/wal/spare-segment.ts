@@ -1,6 +1,7 @@
 /**
- * Manages the write-ahead log's spare segment: the next segment file, which is preallocated in the
- * background so that it is ready when the current one fills up.
+ * Manages the write-ahead log's spare segment. The log is a series of files called _segments_, and
+ * the _spare_ is the next one. It is preallocated in the background, so that it is ready when the
+ * current segment fills up.
  *
  * Running out of disk space while preallocating does not fail the storage as long as the current
  * segment has space, because a snapshot may free some. The unfinished file is removed, since that

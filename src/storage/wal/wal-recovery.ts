@@ -1,7 +1,8 @@
 /**
- * Recovers the write-ahead log when a node starts. `recoverWal` replays the records of all segment
- * files, oldest first, to reconstruct the term and vote, the log's index range, and the location of
- * every entry. A later entry with the same index replaces the earlier one and all that follow it.
+ * Recovers the write-ahead log when a node starts. `recoverWal` replays the records of all segments
+ * (the files that make up the log), oldest first, to reconstruct the term and vote, the log's index
+ * range, and the location of every entry. A later entry with the same index replaces the earlier
+ * one and all that follow it.
  *
  * A torn tail (a final write that a crash interrupted) is tolerated, but a missing segment or
  * damage to durable records is reported as corruption. Nothing here modifies a file.
