@@ -6,7 +6,8 @@
  * The host must release the directory as soon as the user's application wants to open it. The
  * command cannot guarantee that itself: users suspend read commands or leave them blocked behind a
  * pager, and a stopped process would keep the application from starting. The child has no terminal,
- * so it releases the directory whatever state its command is in. It exits when the command does.
+ * so it can release the directory even while the command is suspended. The child exits when the
+ * command does.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';

@@ -1,11 +1,11 @@
 /**
  * Exports a backup from a running cluster, for `balsa snapshot export`.
  *
- * One node takes a snapshot, and this process streams it over the cluster's gateway socket and
- * writes the file. The file therefore belongs to the user who ran the command, and its path is
- * resolved as that user sees it, even if another process runs the cluster. A ReadIndex beforehand
- * ensures that the snapshot contains every acknowledged write. If no majority responds,
- * `allowStale` permits an export without that guarantee.
+ * One node takes a snapshot, and this process streams it over the socket through which other
+ * processes reach the cluster (the gateway), and writes the file. The file therefore belongs to the
+ * user who ran the command, and its path is resolved as that user sees it, even if another process
+ * runs the cluster. A ReadIndex beforehand ensures that the snapshot contains every acknowledged
+ * write. If no majority responds, `allowStale` permits an export without that guarantee.
  */
 
 import { isRaftError, RaftError } from '../base/errors.js';
@@ -40,8 +40,8 @@ const sourceFailuresMax = 2;
 const retryMs = 100;
 
 /**
- * Writes a backup of the operator's cluster to `target.file`. `timeoutMs` applies to each step, so
- * a large state does not need a longer timeout. Rejects with `RAFT_NO_QUORUM` if no majority
+ * Writes a backup of the connected cluster to `target.file`. `timeoutMs` applies to each step, so a
+ * large state does not need a longer timeout. Rejects with `RAFT_NO_QUORUM` if no majority
  * responds, unless `target.allowStale` is set and at least one node is running.
  */
 export async function exportRunning(

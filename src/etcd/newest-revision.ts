@@ -1,9 +1,10 @@
 /**
  * Tracks the newest revision that any store in this thread has seen of an etcd cluster.
  *
- * A watch without an explicit start revision begins right after it. The watch therefore receives
- * every change that starts later, from any client, and none that another store in this thread has
- * already awaited.
+ * `watch()` returns before etcd has received the request, so a watch that let etcd choose its start
+ * could miss a write made just after the call. A watch without an explicit start revision therefore
+ * begins right after this newest revision. It receives every change that any client starts later,
+ * and no write that a store in this thread has already awaited.
  *
  * Restoring etcd from a backup rewinds its revisions, so the revision belongs to a timeline
  * (`EtcdTimeline`). When `restore-check.ts` detects a restore, the timeline is replaced, and the

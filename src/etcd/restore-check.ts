@@ -8,9 +8,9 @@
  * - A key version that this client has seen (the witness) is missing from etcd's history.
  *
  * `Connection` passes responses to `compare` for the first two. For the third, a periodic check
- * reads the witness again, which also keeps the newest known revision fresh for the next watch. A
- * detected restore ends the current timeline (one continuous history of etcd, see
- * `newest-revision.ts`), which fails its watches.
+ * reads the witness again. That read also updates the newest known revision, from which the next
+ * watch starts. A detected restore ends the current timeline (one continuous history of etcd, see
+ * `newest-revision.ts`), and the watches of that timeline fail.
  */
 import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';

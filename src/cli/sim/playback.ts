@@ -2,10 +2,11 @@
  * Defines `balsa sim playback`, which deterministically replays a run that was recorded on real
  * threads (`balsa chaos --record`) and checks that it behaves the same.
  *
- * The recording is a directory of input logs. Each holds everything one node received (message
- * frames, clock ticks and calls), grouped into "turns", the iterations of its actor loop. This
- * command validates the logs, merges them by time and feeds them to `playBack`, which compares each
- * node's state after every turn with the recorded one. The first mismatch is called a departure.
+ * The recording is a directory of input logs. Each holds everything one node received (encoded
+ * messages, clock ticks and calls), grouped into "turns", the iterations of the node's main loop.
+ * This command validates the logs, merges them by time and feeds them to `playBack`, which compares
+ * each node's state after every turn with the recorded one. The first mismatch is called a
+ * departure.
  */
 
 import { basename, join, resolve } from 'node:path';

@@ -3,8 +3,8 @@
  * every address in the URL and prefers the leader, because followers only forward calls to it.
  *
  * A follower that has lost its leader keeps reporting that leader for an election timeout, and
- * requests sent to it in the meantime are lost. When the leader becomes unreachable, calls
- * therefore wait for a new leader before they fall back to a follower.
+ * requests sent to the follower in the meantime are lost. When the leader becomes unreachable,
+ * calls therefore wait for a new leader before they fall back to a follower.
  *
  * Some etcd versions reveal the leader only to root. For other users, any member that serves a
  * linearizable read is chosen.

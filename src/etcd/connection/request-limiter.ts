@@ -2,9 +2,9 @@
  * Limits how many requests the etcd-backed store has in flight. A request takes a slot (`Slot`) or
  * waits in a queue for one. The queue is FIFO, but switches to LIFO under sustained overload.
  *
- * The first attempt of a request times out after one second. Without a limit, a burst that takes
- * this thread longer than that would time out as a whole. Its retries would do the same again and
- * again, and lease renewals would time out with them.
+ * The first attempt of a request times out after one second. Without a limit, if this thread needed
+ * more than a second to process a burst, every request in the burst would time out. The retries
+ * would do the same again and again, and lease renewals would time out with them.
  */
 import { Link, LinkedList } from '../../base/memory/linked-list.js';
 import type { Clock, Timer } from '../../base/time/clock.js';

@@ -3,11 +3,12 @@
  * left. etcd would otherwise keep them until they expire. `TtlPool` submits candidates, and
  * `EmptyLeases` verifies and revokes them in batches.
  *
- * A revoke deletes the lease's keys and cannot be made conditional. It is safe only given proof
- * that the lease was empty at some moment, and that an empty lease stays empty.
+ * A revoke deletes the lease's keys and cannot be made conditional, so revoking a lease that has
+ * just gained a key would lose data. A revoke is safe only given proof that the lease was empty at
+ * some moment, and that an empty lease stays empty.
  *
  * The lease stays empty because all of this store's writes with it have finished, and no later
- * write is given it. `keepTtl` and `increment` leave a key on its current lease, and `move`
+ * write is given the lease. `keepTtl` and `increment` leave a key on its current lease, and `move`
  * requires its source to be unchanged. In every balsa release, another client can therefore use the
  * lease only through a key that is already attached to it.
  *

@@ -5,8 +5,9 @@
  * A key's lease id encodes a short _window_ of time in which the key expires (`expiry-window.ts`).
  * The key is _due_ once that window has begun. A call that finds a due key waits for the end of the
  * window, so that the key expires neither early nor late. It then revokes the key's lease, as etcd
- * would soon do itself. The deletion thus gets a revision before anyone has observed it, and no
- * late write can undo it.
+ * would soon do itself. Merely hiding the key would not be enough, because a delayed write could
+ * extend its TTL and bring it back. The revoke makes the deletion final before any caller observes
+ * it.
  *
  * If etcd still has a lot of time on the lease, then either etcd has restarted the lease or this
  * machine's clock is wrong. A wrong clock must not destroy data, so the lease stays. A read then

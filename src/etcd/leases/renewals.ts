@@ -3,9 +3,9 @@
  * same TTL are renewed in groups, with one keep-alive stream per group. With a few thousand lock
  * waiters, one stream per lease would saturate the thread.
  *
- * An etcd leader that hangs and then resumes may revoke the leases that it knew of, even though its
- * successor has renewed them, and etcd does not notify their holders. To detect this quickly,
- * leases that have outlived a leader are renewed every second.
+ * An etcd leader that hangs and then resumes may revoke the leases that it knew of, even though the
+ * holders have renewed those leases with the new leader. etcd does not notify the holders. To
+ * detect this quickly, leases that have outlived a leader are renewed every second.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';

@@ -9,9 +9,10 @@
  *     job/1  job/2   job/694d5a1f3c8e0a07   job/7  job/8
  *     |-- piece --|                         |-- piece --|
  *
- * A lock may be taken between the read and the delete, so the first attempts require that the range
- * has no new keys at all. If those fail, the delete gives up atomicity: each piece is deleted
- * unless it may contain a new lock key, and the remainder is read again.
+ * Another client may take a lock between the read and the delete, and its key would be deleted with
+ * a piece. To prevent that, the first attempts require that the range has no new keys at all. If
+ * those fail, the delete gives up atomicity: each piece is deleted unless it may contain a new lock
+ * key, and the remainder is read again.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';

@@ -6,9 +6,9 @@
  *     report/694d5a1f3c8e0a12   waits until the first key is deleted
  *     report/694d5a1f3c8e0a2b   waits until the second key is deleted
  *
- * Only this store's first waiter reads and watches etcd. Its other waiters sleep until that one has
- * left. They reuse what it has read, which remains valid because a new key can never join the queue
- * ahead of an existing one.
+ * Only this store's first waiter reads and watches etcd. The store's other waiters sleep until the
+ * first has left, and then reuse the keys that the first has read. That list remains valid, because
+ * a new key can never join the queue ahead of an existing one.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';

@@ -1,5 +1,6 @@
 /**
- * Efficiently reads the first keys under a prefix, for a `move` (`move-plan.ts`).
+ * Efficiently reads the first keys under a prefix, for a `move` (`move-plan.ts`). A move renames
+ * those keys, as a queue does when it takes its next jobs.
  *
  * etcd counts all keys in the range on every read, regardless of the limit, so reading the start of
  * a large prefix is slow. `HeadReader` therefore remembers a key some way past the start (the end

@@ -17,8 +17,8 @@ export interface PlanEngine extends Common {
   readonly closing: AbortSignal;
   readonly readPage: ReadPage;
   /**
-   * Applies all operations in one revision, or none if a guard fails. With no operations, it
-   * resolves to the store's current revision. The operations never include a move.
+   * Applies all operations in one revision, or none if a guard (a precondition) fails. With no
+   * operations, it resolves to the store's current revision. The operations never include a move.
    */
   readonly commit: (operations: readonly StoreOperation[], call: PlanCall) => Promise<CommitResult>;
 }

@@ -2,9 +2,9 @@
  * Executes a write on etcd, unless it has a `move` (`move-plan.ts`).
  *
  * The write's plan (`plan.ts`) lists the keys to read, if any, and derives the commit from their
- * values. This file runs the plan in an optimistic retry loop. It also adds guards for the call's
- * locks. If the call has an idempotency key (`once`), it stores the result in an idempotency
- * record, from which a retry returns it.
+ * values. This file runs the plan in an optimistic retry loop. It also adds _guards_, preconditions
+ * of the commit, which require that the call's locks are still held. If the call has an idempotency
+ * key (`once`), it stores the result in an idempotency record, from which a retry returns it.
  *
  *     read ──> commit, if the locks are held, there is ──> done
  *      ^       no record yet, and the reads are unchanged

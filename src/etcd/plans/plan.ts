@@ -1,6 +1,6 @@
 /**
  * Decides which keys a write must read before it can be committed to etcd. etcd evaluates every
- * guard itself, so most writes read nothing. These are the exceptions:
+ * guard (precondition of the write) itself, so most writes read nothing. These are the exceptions:
  *
  * - A `cas` whose expected value is large, because that value might not fit in one request together
  *   with the new one. The client compares it instead.

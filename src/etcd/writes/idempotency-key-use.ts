@@ -1,14 +1,16 @@
 /**
- * One write's use of an idempotency key in etcd. It determines whether a write with an unknown
- * outcome was applied (`settle`), and then frees the key for the next write.
+ * One write's use of an idempotency key, a hidden key in etcd that keeps a retried write from being
+ * applied twice. This file determines whether a write with an unknown outcome was applied
+ * (`settle`), and then frees the key for the next write.
  *
  * Each write requires its idempotency key to be at a known revision, and also modifies that key
  * (`idempotency-keys.ts`). The key's state therefore shows whether the write was applied.
  *
- * A key may be reused only when no attempt that uses it can be applied any more. That is the case
- * if etcd has responded to all attempts, or if the key has changed. Otherwise `settle` fences off
- * the write by storing the value "claimed" in the key, provided it is still unchanged. After that,
- * the write can never be applied.
+ * An attempt that got no response may still arrive at etcd later. A key may therefore be reused
+ * only when no attempt that uses it can be applied any more. That is the case if etcd has responded
+ * to all attempts, or if the key has changed. Otherwise `settle` fences off the write by storing
+ * the value "claimed" in the key, provided it is still unchanged. After that, the write can never
+ * be applied.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { failureOf } from '../../api/write-outcome.js';

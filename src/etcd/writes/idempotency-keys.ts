@@ -1,7 +1,9 @@
 /**
  * Implements exactly-once writes on etcd: a write is applied at most once, no matter how often it
  * is sent, and never after a later write of the same store. This covers the keys of the adapters
- * and the cache (`api/late-writes.ts`), and with the `exactlyOnce` option all keys.
+ * and the cache (`api/late-writes.ts`), and with the `exactlyOnce` option all keys. etcd does not
+ * deduplicate requests, so a write that is resent after a lost response could otherwise be applied
+ * twice.
  *
  * Each write also sets a hidden idempotency key, which no other write in flight uses. The
  * transaction requires this key to be unchanged since its last use:

@@ -5,10 +5,12 @@
  * such adapter in the same thread is rejected. The claim exists only in memory, so it does not
  * affect key names or other processes of the application.
  *
- * A new adapter takes over the claim in two cases. Either it comes from a hot reload (`origin.ts`),
- * or it _repeats_ the holder: the same code creates it after the holder has been used, as a request
- * handler or a test hook does. A loop that creates and uses several different adapters looks like a
- * repetition too, so that mistake is detected only when an earlier adapter is used again.
+ * Applications also create the same adapter again on purpose, and that must not be rejected. A new
+ * adapter therefore takes over the claim in two cases: if it comes from a hot reload (`origin.ts`),
+ * or if it _repeats_ the current holder. To repeat the holder is to be created by the same code
+ * after the holder has been used, as in a request handler or a test hook. A loop that creates and
+ * uses several different adapters looks like a repetition too, so that mistake is detected only
+ * when an earlier adapter is used again.
  */
 import type { BasicStore } from '../../api/store.js';
 import { infoOf } from '../../api/write-limits.js';

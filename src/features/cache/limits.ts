@@ -1,6 +1,7 @@
 /**
  * The cache's internal limits, which users cannot configure. Tests pass tiny values to reach edge
- * cases with little data.
+ * cases with little data. A _handle_ is the result of one `openCache` call. An _eviction pass_
+ * scans the cache's keys (its _records_) and deletes the least recently used ones.
  */
 
 export interface CacheLimits {

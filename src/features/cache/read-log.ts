@@ -1,5 +1,6 @@
 /**
- * A cache handle's in-memory log of reads: hit, miss and load counts, and the keys that were hit.
+ * The in-memory log of reads that each cache handle (the result of one `openCache` call) keeps:
+ * hit, miss and load counts, and the keys that were hit.
  *
  * A read does not write to the store. It is recorded here, and `Reporter` stores the log in the
  * background, so that eviction can spare recently read entries. Losing this data makes eviction

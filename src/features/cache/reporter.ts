@@ -1,6 +1,7 @@
 /**
- * Writes a cache handle's read activity to the store in the background, so that reads themselves
- * never write. The reporter never delays a write, and its timer does not keep the thread alive.
+ * Writes the read activity of a cache handle (the result of one `openCache` call) to the store in
+ * the background, so that reads themselves never write. The reporter never delays a write, and its
+ * timer does not keep the thread alive.
  *
  * Each report does three things:
  *

@@ -2,8 +2,8 @@
  * The job queue's write path for `add` and `addMany`. Each queue handle has one `Adder`.
  *
  * A new job gets a rank, which is the part of its key that sorts it: first by priority, then by
- * position. The position is a counter of the jobs that have entered the queue. It is read before
- * the commit and is not checked by it, so concurrent adds do not conflict.
+ * position. The position is a counter of the jobs that have entered the queue. The commit does not
+ * require the position to be unchanged since it was read, so concurrent adds do not conflict.
  *
  * A call with `tx` writes its jobs into that transaction. Other calls are split into chunks that
  * fit into one commit, and concurrent calls share commits (group commit). Only one commit is in

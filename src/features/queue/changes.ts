@@ -7,8 +7,9 @@
  * `commitAll` commits such batches until all changes are stored.
  *
  * A full store rejects writes that grow it, unless they pass `reserveBytes` to use its reserved
- * space. That space has three parts, of which the last is for small writes such as leases and
- * claims. The constants in this file decide which parts a commit may use.
+ * space. The reserved space has three parts. The last is kept for small writes, such as leases and
+ * _claims_ (the commits in which workers take waiting jobs). The constants in this file decide
+ * which parts a commit may use.
  */
 
 import type { BalsaAtomic } from '../../api/store.js';

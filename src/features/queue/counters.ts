@@ -3,7 +3,8 @@
  *
  * Each counter is a key `meta/DIRECTION/STATE-SHARD` that only increases. The number of jobs in a
  * state is its `entered` counter minus those of all other directions (`completed`, `deducted` and
- * `departed`). Claiming a job changes no counter, so an active job counts as waiting here.
+ * `departed`). No counter changes when a worker takes a job, so an active job counts as waiting
+ * here.
  *
  * etcd has no atomic increment, so commits that increment the same key conflict there. The commits
  * that a queue handle makes sequentially use one of a few shards. A commit that may run

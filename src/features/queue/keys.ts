@@ -1,6 +1,8 @@
 /**
  * The key layout of a job queue, with functions that build and parse its keys. These keys are a
- * stored format (docs/internals/formats.md), and are all under `balsa-queue/v1/NAME/`.
+ * stored format (docs/internals/formats.md), and are all under `balsa-queue/v1/NAME/`. To _claim_ a
+ * job is to take it for a worker. Jobs in the same _group_ run one at a time, and the next one is
+ * _admitted_ by moving it from `blocked/` to `waiting/`.
  *
  * A job is one key, which moves to another prefix whenever the job changes state:
  *

@@ -2,8 +2,9 @@
  * Repairs a stored job queue that a 0.4.0 worker has processed. Each worker does this once, when it
  * starts.
  *
- * The key `busy/GROUP` names the job that holds a group, and the commit that finishes that job
- * deletes it. Release 0.4.0 did not know about groups, so it may have left a group marked busy.
+ * The jobs of a group run one at a time. The key `busy/GROUP` names the group's current job, and is
+ * deleted by the commit that finishes the job. Release 0.4.0 did not know about groups, so it may
+ * have left a group marked busy.
  */
 import type { StoreEntry } from '../../api/store.js';
 import { departureCounterOf } from './counters.js';

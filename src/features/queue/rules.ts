@@ -2,8 +2,9 @@
  * The _rules_ of a job queue: whether it is paused, and its concurrency and rate limits. They are
  * stored together in one key.
  *
- * Every change to the rules also writes the fence key (`meta/fence`). Each commit of a worker is
- * conditional on that key, so no job can be claimed under outdated rules.
+ * Workers cache the rules, and could otherwise keep taking jobs after a pause. Every change to the
+ * rules therefore also writes the _fence_ key (`meta/fence`). A worker's commit requires that key
+ * to be unchanged, so the commit fails if the worker's copy of the rules is outdated.
  */
 
 import { reserve } from './changes.js';

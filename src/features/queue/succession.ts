@@ -2,13 +2,12 @@
  * Decides which of two queued jobs with the same id takes precedence.
  *
  * When `add` is called with `replace` while the job with that id is running, the new job is stored
- * as a _successor_. It records the rank (the unique sort key) of the job that it replaces, and
- * takes over the id when that job stops running.
+ * as a _successor_. The successor records the rank (the unique sort key) of the job that it
+ * replaces, and takes over the id when the replaced job stops running.
  *
- * A third job can take the id in between. An `add` inside a transaction checks for a successor with
- * an optional read (`api/optional-access.ts`), and the commit omits that check if it would
- * otherwise be too large. The third job is not replaced: it runs first, with all its attempts, and
- * the successor waits for it.
+ * A third job can take the id in between. An `add` inside a transaction normally checks for a
+ * successor, but a commit that would be too large omits that check (`api/optional-access.ts`). The
+ * third job is not replaced: it runs first, with all its attempts, and the successor waits for it.
  */
 import { isPending, type JobLocation } from './keys.js';
 import type { JobRecord } from './records.js';

@@ -10,7 +10,8 @@
  *   running job with its id, uses `meta/next/ID` instead.
  * - The key `busy/GROUP`. The jobs of a group run one at a time, and this key names the job that
  *   currently holds the group.
- * - A change marker (`meta/notice/…`), which lists the groups that may now have a job to admit.
+ * - A change marker (`meta/notice/…`), which lists the groups whose next job may now be admitted,
+ *   that is, moved to `waiting/`.
  */
 
 import type { ExpiryOptions, Transaction, Value } from '../../api/store.js';

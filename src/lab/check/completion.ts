@@ -1,6 +1,8 @@
 /**
- * Verifies that a completion event belongs to its invocation, and that it reports nothing which the
- * linearizability checker would have to skip. `operation.ts` calls this for each pair of events.
+ * Validates one call in a history, the log of client calls that the linearizability checker reads.
+ * Each call has two events, its invocation and its completion. The completion must match the
+ * invocation, and must not report a result that the checker would skip, because an incorrect
+ * history could then pass. `operation.ts` calls this for each pair of events.
  */
 import { firstDifference } from '../text/typography.js';
 import {

@@ -2,8 +2,10 @@
  * The linearizability checker's rules for fenced writes. A write with `fencedBy` names a lock and
  * its fencing token, and must take effect while that token holds the lock, or never.
  *
- * The lock is certainly lost once an unlock of its token has returned, or a lock call or a fenced
- * write has succeeded with a later token. Before the search, the write's interval is cut off there:
+ * A fenced write that takes effect after its lock was lost is a bug, even if the write was invoked
+ * earlier. The lock is certainly lost once an unlock of its token has returned, or a lock call or a
+ * fenced write has succeeded with a later token. The checker searches for a moment within each call
+ * at which the call took effect, so the write's interval is first cut off where the lock was lost:
  *
  *     the write          |----------- ok -----------|
  *     the next holder           |--- lock ---|

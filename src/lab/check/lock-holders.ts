@@ -1,5 +1,7 @@
 /**
- * The linearizability checker's rules for who may use a fencing token.
+ * The linearizability checker's rules for who may use a fencing token. A fencing token is the
+ * number that a `lock` call returns, and a _fenced_ write passes it to prove that the lock is still
+ * held.
  *
  * An `unlock` or a fenced write can take effect only with a token that a `lock` call of that name
  * has returned, or may have returned if its outcome is unknown. Unless it is forced, an `unlock`

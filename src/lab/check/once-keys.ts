@@ -6,8 +6,8 @@
  * `findKeyMisuse` checks these rules directly. `mergeByOnceKey` then merges the attempts into one
  * operation for the search.
  *
- * Unlike with a `writeName` (see `retries.ts`), a call that was not applied leaves the key free for
- * the next call. So does a transaction whose check fails.
+ * A call that was not applied leaves the key free for the next call, and so does a transaction
+ * whose check fails. In this respect, idempotency keys differ from named writes (`retries.ts`).
  */
 import { keyUsed, precondition } from './event.js';
 import { groupBy } from './groups.js';

@@ -1,5 +1,6 @@
 /**
- * Lists the fields that each operation may have in a history, and finds any others.
+ * Lists the fields that each operation may have in a history, and finds any others. A history is
+ * the log of client operations that the linearizability checker reads.
  *
  * A field that the checker skipped could be a condition, and skipping a condition can make an
  * incorrect history pass. Every field is therefore either part of the model, or an annotation that

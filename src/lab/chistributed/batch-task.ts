@@ -1,6 +1,7 @@
 /**
- * The unit of work of `balsa chi batch`: runs one chistributed (`.chi`) script on a new cluster,
- * and captures everything that it prints. Each task runs in its own worker thread.
+ * The unit of work of `balsa chi batch`: runs one test script (`.chi`, the language of the course
+ * simulator chistributed) on a new cluster, and captures everything that it prints. Each task runs
+ * in its own worker thread.
  */
 import type { ConfigurationSource } from './configuration.js';
 import type { ChiOutput } from './printer.js';

@@ -1,7 +1,8 @@
 /**
- * The simulated cluster on which `.chi` scripts run under `--virtual-time`. It extends the
- * simulator's cluster with two things that scripts get from a real cluster on threads: cluster
- * events (for the verbose log) and access to each node's Raft log (for the `logs` command).
+ * The simulated cluster on which `.chi` test scripts (which start nodes, send requests and inject
+ * faults) run under `--virtual-time`. It extends the simulator's cluster with two things that
+ * scripts get from a real cluster on threads: cluster events (for the verbose log) and access to
+ * each node's Raft log (for the `logs` command).
  */
 import type { Installed, PartitionOptions } from '../../network/installed.js';
 import type { PartitionShape } from '../../network/partition.js';

@@ -1,6 +1,7 @@
 /**
  * Infers the node names for a `.chi` script that is run without a configuration, by scanning it for
- * `start` commands.
+ * `start` commands. A `.chi` script is a test script in the language of chistributed, a course
+ * simulator.
  */
 import { dirname } from 'node:path';
 import { RaftError } from '../../base/errors.js';

@@ -1,6 +1,7 @@
 /**
  * The default runtime for `.chi` scripts: a real balsa cluster in this process, with one worker
- * thread per node, running in real time.
+ * thread per node, running in real time. A `.chi` script is a test script that starts nodes, sends
+ * requests and injects faults, and its _runtime_ supplies the cluster and the clock.
  */
 
 import { systemClock } from '../../base/time/clock.js';

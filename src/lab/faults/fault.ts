@@ -1,6 +1,6 @@
 /**
  * The types that describe an injected fault, such as a partition, a crash or a failing disk. The
- * nemesis (`nemesis.ts`) applies them to a live or simulated cluster.
+ * nemesis (the fault injector, `nemesis.ts`) applies them to a live or simulated cluster.
  *
  * Faults are plain data, so they can be generated randomly, serialized, sent to another thread, and
  * removed one by one to shrink a failing run. A fault may select nodes by role, such as `leader`.

@@ -2,8 +2,8 @@
  * Random generators for the network and node faults that live and simulated clusters both support.
  * The tables here determine which nodes a fault hits and how severe it is.
  *
- * The fault plans of `balsa chaos` (`fault-plan.ts`) and the simulator's swarm tests both use them.
- * An entry that appears several times in a list is picked proportionally more often.
+ * The fault plans of `balsa chaos` (`fault-plan.ts`) and the simulator's random scenarios both use
+ * them. An entry that appears several times in a list is picked proportionally more often.
  */
 
 import type { Prng } from '../../base/prng.js';

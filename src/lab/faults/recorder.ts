@@ -7,7 +7,8 @@
  * outcome, the client continues under a new process number, while the recorder tries to resolve the
  * old call in the background with `settle()`.
  *
- * A full run starts `observe`, awaits `run`, and then calls `finish`.
+ * A full run starts `observe`, awaits `run`, and then calls `finish`. `observe` runs the
+ * _observer_, an extra client that watches all keys and records each change.
  */
 
 import type { BasicStore } from '../../api/store.js';

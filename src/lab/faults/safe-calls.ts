@@ -3,9 +3,9 @@
  * faults: idempotency keys, writes fenced by a lock, conditional writes, TTL changes, and
  * transactions that read ranges.
  *
- * The `outcomes` workload (`workload.ts`) and the simulator's swarm tests both use this generator.
- * All requests share a few keys so that they conflict, and some deliberately reuse the idempotency
- * key of an earlier write.
+ * The `outcomes` workload (`workload.ts`) and the simulator's random scenarios both use this
+ * generator. All requests share a few keys so that they conflict, and some deliberately reuse the
+ * idempotency key of an earlier write.
  */
 import type { Prng } from '../../base/prng.js';
 import type { SeenRange, SeenStep } from '../check/fields.js';

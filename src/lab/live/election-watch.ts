@@ -3,8 +3,9 @@
  * votes that it has denied and why.
  *
  * These details are not part of the node status, so they must be requested from each node.
- * `ElectionWatch` sends such requests only while the cluster runs in slow motion, and for one
- * second after a campaign starts. Timers are recorded only in slow motion.
+ * `ElectionWatch` sends such requests only in slow motion (a dashboard mode that delays every
+ * message so that people can follow it), and for one second after a campaign starts. Timers are
+ * recorded only in slow motion.
  */
 import { isRaftError } from '../../base/errors.js';
 import type { NodeStatus, Reports } from '../../status/status.js';

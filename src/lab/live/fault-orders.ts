@@ -1,7 +1,8 @@
 /**
- * Executes the dashboard's commands that inject or heal a fault. Each command is translated into
- * the request that the cluster's socket also accepts (`FaultOrder`), and `OperatorFaults` carries
- * it out in the cluster's process. The result is a sentence for the user.
+ * Executes the dashboard's commands that inject or heal a fault. The cluster may run in another
+ * process, so each command is first translated into a `FaultOrder`, a request that can be sent over
+ * the cluster's socket. `OperatorFaults` carries out the request in the cluster's process, and
+ * remembers the fault so that it can be undone. The result is a sentence for the user.
  */
 import { RaftError } from '../../base/errors.js';
 import { allSettled } from '../../base/runtime/promises.js';

@@ -2,10 +2,10 @@
  * Finds the log entry of a write that was made in the dashboard's console, so that the page can
  * highlight it among all other writes.
  *
- * The recorded log tails cannot identify the entry: it may contain other commands too, and a busy
- * cluster appends more entries between two polls than a tail holds. So while the write is pending,
- * and once more afterwards, `WriteTracker` asks the leaders which entry has the write's client id
- * and serial number.
+ * The dashboard polls the last few entries of each log, but those cannot identify the write. Its
+ * entry may contain other commands too, and a busy cluster appends more entries between two polls
+ * than a poll returns. So while the write is pending, and once more afterwards, `WriteTracker` asks
+ * the leaders which entry has the write's client id and serial number.
  */
 import { isRaftError } from '../../base/errors.js';
 import { sleep, systemClock } from '../../base/time/clock.js';

@@ -1,6 +1,7 @@
 /**
- * Counts the votes in a running election at one moment (a `Scene`). The count is derived from each
- * node's term and vote, so it includes votes that are still on their way to the candidate.
+ * Counts the votes in a running election, for the dashboard and `balsa top`. The input is a
+ * `Scene`, the state of the cluster at one moment. The count is derived from each node's term and
+ * vote, so it includes votes that are still on their way to the candidate.
  */
 import { majorityOf } from '../../raft/quorum.js';
 import type { NodeEvent } from './recording.js';

@@ -1,6 +1,7 @@
 /**
- * Works out how far the latest console write has come at one moment (a `Scene`): which nodes have
- * appended its log entry, and which have committed and applied it.
+ * Works out the progress of the latest write that a user typed into the dashboard's console: which
+ * nodes have appended its log entry, and which have committed and applied it. The input is a
+ * `Scene`, the state of the cluster at one moment.
  */
 import type { EntryId } from './recording.js';
 import type { Scene } from './scene.js';

@@ -3,8 +3,8 @@
  * one object for the simulator. A scenario can override any of them with a tiny value, so that a
  * short run exercises the code that handles reaching the limit.
  *
- * The limits of nodes, storage, clients and gateways share one namespace here, so no two of them
- * may have the same name.
+ * The limits of nodes, storage, clients and gateways (the socket servers of shared stores) share
+ * one namespace here, so no two of them may have the same name.
  */
 import { type ClientBounds, clientBounds } from '../../client/bounds.js';
 import { batchMaxDefault } from '../../client/options.js';

@@ -1,8 +1,8 @@
 /**
- * The services that the simulator's nodes, clients and membership operators have in common: the
- * run's settings, the virtual clock, the simulated process, the network and the random generator.
- * `World` implements this interface, and those components depend on it instead of on `World`
- * itself.
+ * The services that the simulator's nodes, clients and operators (the agents that change the
+ * cluster's membership) have in common: the run's settings, the virtual clock, the simulated
+ * process, the network and the random generator. `World` implements this interface, and those
+ * components depend on it instead of on `World` itself.
  */
 import type { Prng } from '../../base/prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';

@@ -1,10 +1,12 @@
 /**
  * The mailbox of a simulated node or client: the frames (encoded messages) that have arrived but
- * have not been read yet. It replaces the shared-memory ring buffers that real actors use.
+ * have not been read yet. It replaces the ring buffers in shared memory through which real nodes
+ * and clients (the _actors_) exchange messages.
  *
- * As in a real mailbox there are two lanes, and control frames are read before bulk frames. The
- * reader can put a sender on hold, which leaves that sender's bulk frames queued and so applies
- * backpressure to it.
+ * As in a real mailbox there are two queues, called _lanes_. Frames in the _control_ lane are read
+ * before those in the _bulk_ lane, so that large messages do not delay urgent ones. The reader can
+ * put a sender on hold, which leaves that sender's bulk frames queued and so applies backpressure
+ * to it.
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';

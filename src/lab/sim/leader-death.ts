@@ -2,7 +2,8 @@
  * Simulates how the supervisor tells the surviving nodes that their leader has died, so that they
  * can hold an election without waiting for a timeout. The supervisor chooses one successor to
  * campaign. Some nodes get the notification late, as if the application were busy, and some never
- * get it.
+ * get it. The supervisor is the component that starts the nodes' threads and notices when one
+ * exits.
  */
 
 import type { Prng } from '../../base/prng.js';

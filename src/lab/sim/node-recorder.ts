@@ -1,7 +1,7 @@
 /**
- * Records the state of simulated nodes for people who inspect a run: for the dashboard through a
- * `Probe`, and as remarks about leader changes in the text trace. The recorder only reads the
- * nodes, so it has no effect on the run.
+ * Records the state of simulated nodes for people who inspect a run: as events for the dashboard,
+ * which a `Probe` collects, and as remarks about leader changes in the text trace. The recorder
+ * only reads the nodes, so it has no effect on the run.
  */
 
 import type { SimNode } from './node.js';

@@ -50,8 +50,8 @@ export class HistoryWriter {
   #time = -1;
 
   /**
-   * Unless an observer watches all keys (`isObserved`), revisions are omitted from the history, and
-   * the checker then checks each key independently.
+   * Unless an extra client, the observer, watches all keys (`isObserved`), revisions are omitted
+   * from the history, and the checker then checks each key independently.
    */
   constructor(
     world: World,

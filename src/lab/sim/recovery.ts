@@ -1,6 +1,10 @@
 /**
  * The phases of a simulation (`simulation.ts`) that follow its faults. Each one checks that the
  * healed cluster makes some kind of progress in time, and reports a violation if it does not.
+ * Several phases first wait for the cluster to _converge_: to have one leader, the same log and
+ * state on all nodes, and no pending request.
+ *
+ * Some runs have an _observer_, an extra client that watches all keys and records each change.
  */
 import { keysEnd } from '../faults/workload.js';
 import { convergenceProblem } from './checks/agreement.js';
@@ -181,8 +185,8 @@ export class Recovery {
   }
 
   /**
-   * Reads every key, so that a lost write shows up in the history. If there is an observer, then
-   * writes one last key and checks that the observer's watch reports it.
+   * Reads every key, so that a lost write shows up in the history. If the run has an observer, this
+   * method also writes one last key and checks that the observer's watch reports it.
    */
   async readAll(observer: KeyObserver | undefined): Promise<void> {
     const world = this.#world;

@@ -1,6 +1,7 @@
 /**
  * Runs a range of simulator seeds in parallel on a pool of worker threads, for `balsa sim`. Each
- * worker generates the scenario for a seed, simulates it, and sends back a report.
+ * worker generates the scenario for a seed, simulates it, and sends back a report. A seed is a
+ * number that determines one simulated run, with its cluster, load and faults.
  */
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';

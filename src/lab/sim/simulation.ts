@@ -4,11 +4,11 @@
  * determines everything, so every failure can be reproduced.
  *
  * `drawScenario` (`swarm/`) turns a seed into a `Scenario`: plain data that lists the options,
- * faults and calls. `runScenario` builds a `SimulatedCluster` for it. A `Nemesis` injects the
- * planned faults, while logical clients (`ClientProcess`) make the planned calls and record a
- * history, or self-checking workloads (`programs/`) use the store. The checks in `checks/` report
- * violations, and the first violation ends the run. The outcome is a `RunResult`, and `shrink.ts`
- * can minimize a failing scenario.
+ * faults and calls. `runScenario` builds a `SimulatedCluster` for it. A `Nemesis` (Jepsen's term
+ * for a fault injector) injects the planned faults, while logical clients (`ClientProcess`) make
+ * the planned calls and record a history, or self-checking workloads (`programs/`) use the store.
+ * The checks in `checks/` report violations, and the first violation ends the run. The outcome is a
+ * `RunResult`, and `shrink.ts` can minimize a failing scenario.
  *
  * A run has these phases, of which `recovery.ts` implements the second to the sixth:
  *
@@ -18,7 +18,8 @@
  *    request and become idle, within a time limit and without a new write. In some scenarios it
  *    must first do so while a minority stays down.
  * 3. Restoring. If the scenario had membership changes, the cluster must return to its initial
- *    size. A membership coordinator must finish its last change and make two more.
+ *    size. If the run uses the coordinator behind `addNode` and `removeNode`, that coordinator must
+ *    finish its last change and make two more.
  * 4. Settling. `settle()` is called to find out the outcome of every call that is still unknown.
  * 5. Reading. Every lock that nobody holds is acquired, and every key is read once.
  * 6. Finishing. The workloads make their final checks. Afterwards, no client or node may retain any

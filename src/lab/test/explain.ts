@@ -1,7 +1,8 @@
 /**
- * Turns a failed seed of `simulate` into an error that explains it. The seed is shrunk to the
- * faults and the switches between clients that matter, and rerun to record its calls and, if
- * requested, a replay page.
+ * Turns a failed seed of `simulate` into an error that explains it. A seed is one run of the test,
+ * with its own random faults and order of calls. The run is first _shrunk_: repeated with fewer
+ * faults and fewer switches between clients, for as long as it still fails. It is then run once
+ * more to record its calls and, if requested, a replay page.
  */
 import { isRaftError } from '../../base/errors.js';
 import { mainProcess } from '../../base/time/clock.js';

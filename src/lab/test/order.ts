@@ -2,9 +2,9 @@
  * Varies the order in which concurrent clients make their calls in `simulate`, so that a race shows
  * within a few seeds.
  *
- * In most seeds the clients take turns. The client whose turn it is sends call after call, and the
- * others wait until it has finished or is itself waiting. At a few random calls it is preempted
- * instead, and another client gets the turn. As in probabilistic concurrency testing (PCT;
+ * In most seeds the clients take turns. One client sends call after call, and the others wait until
+ * that client has finished or is itself waiting. At a few random calls, the running client is
+ * _preempted_, and another client gets the turn. As in probabilistic concurrency testing (PCT;
  * Burckhardt et al., 2010), a race that needs only a few switches at the right calls is then likely
  * to occur, however many calls lie between them. The preemptions describe the whole order, so a
  * failure can be shrunk to those that matter.

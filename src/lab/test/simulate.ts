@@ -2,10 +2,11 @@
  * `simulate`, balsa's deterministic simulation tester for application code. It runs a test function
  * on a simulated cluster once per random seed, under virtual time and with random faults.
  *
- * This file contains the loop over the seeds. It first runs the test without faults, to survey the
- * calls at which the seeds then aim their faults (`faults/plan.ts`). By default it runs the first
- * seed twice to check that the test is deterministic. At the end it checks that the passing seeds
- * mean something: that faults reached the calls, and that the expected situations occurred.
+ * This file contains the loop over the seeds. It first runs the test without faults and records its
+ * store calls (the _survey_). Each later run aims its faults at some of those calls
+ * (`faults/plan.ts`). By default it runs the first seed twice to check that the test is
+ * deterministic. At the end it checks that the passing seeds mean something: that faults reached
+ * the calls, and that the expected situations occurred.
  */
 import { counted } from '../../base/format/figures.js';
 import { callback, checkOption, optionError } from '../../base/options/options.js';

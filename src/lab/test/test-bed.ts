@@ -4,8 +4,8 @@
  * `balsa/test` hold a reference to it, called `bed`.
  *
  * Each `SimThread` represents a process with its own store client. There is one for the test
- * function, one for each name passed to `sim.run` (a named client), and an internal one called the
- * operator.
+ * function, one for each name passed to `sim.run` (a named client), and an internal one, called the
+ * _operator_, which compacts the store's history and reads shared memory for the others.
  */
 
 import { RaftError } from '../../base/errors.js';

@@ -2,9 +2,9 @@
  * Lists the nodes of the cluster in a data directory, along with any problem that would keep a node
  * or the whole cluster from starting. `balsa log` and `balsa status` use this list.
  *
- * The code surveys the directories read-only and calls `decide`, just as a cluster does at startup,
- * so that the commands report the same problems. Conditions that are repaired automatically at
- * startup are not reported as problems.
+ * The code reads the directories without changing them, and judges them with the same function
+ * (`decide`) that a cluster uses at startup, so that the commands report the same problems.
+ * Conditions that are repaired automatically at startup are not reported as problems.
  */
 import { basename, dirname, join, resolve } from 'node:path';
 import type { RaftError } from '../../../base/errors.js';

@@ -3,8 +3,8 @@
  * descendants (the "job") to the lock.
  *
  * The command runs in its own process group. This process forwards signals to the job, by default
- * waits for all of it to exit, and kills it if the lock is lost. A watchdog shell (`Watchdog`)
- * kills the job if this process dies first.
+ * waits for all the job's processes to exit, and kills them if the lock is lost. A watchdog shell
+ * (`Watchdog`) kills the job if this process dies first.
  *
  * Node.js can create a process group only together with a session. The command therefore inherits
  * the standard streams but has no controlling terminal, and it receives Ctrl-C exactly once,

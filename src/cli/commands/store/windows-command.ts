@@ -3,9 +3,10 @@
  * command receives its arguments ("words") literally, as if no shell were involved.
  *
  * An executable is spawned directly, but a `.cmd` or `.bat` script such as npm can be run only by
- * cmd.exe. cmd.exe parses the command line, and then the script parses the arguments again. Each
- * argument is therefore quoted so that neither pass leaves the quotes, and an argument that cannot
- * be protected is rejected.
+ * cmd.exe. cmd.exe parses the command line, and then the script parses the arguments again. Either
+ * pass could interpret a character such as `|` as syntax. Each argument is therefore quoted so that
+ * its text stays inside the quotes in both passes, and an argument that cannot be protected is
+ * rejected.
  */
 import { statSync } from 'node:fs';
 import { basename, delimiter, extname, join, resolve } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Compares balsa's simulated downtimes after a leader crash, without PreVote, with Ongaro's
- * measurements for Figure 16 of the Raft paper. Produces a table and the summary line for
+ * Compares balsa's simulated downtimes after a leader crash, without PreVote, with the measurements
+ * that Diego Ongaro made for Figure 16 of the Raft paper. Produces a table and the summary line for
  * `balsa report`. The "gap" of a timeout range is the largest difference between the two cumulative
  * distributions at Ongaro's quantiles.
  */

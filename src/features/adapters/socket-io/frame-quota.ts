@@ -35,7 +35,7 @@ export class FrameQuota {
     this.#writer = writer;
   }
 
-  /** Runs until the server's scope is stopped. */
+  /** Runs until the server's background tasks are stopped. */
   async run({ store }: OpenedStore): Promise<void> {
     const [scope, writer] = [this.#scope, this.#writer];
     while (await scope.until(() => writer.keptBytes > 0)) {

@@ -1,8 +1,9 @@
 /**
  * A background task of the socket.io adapter that cleans up after servers that have gone.
  *
- * Each server normally deletes its own _frames_, the store keys that carry its messages. If it
- * exits or dies first, this task deletes them once all remaining servers have read them.
+ * Each server normally deletes its own _frames_, the store keys that carry its messages. If a
+ * server exits or dies first, this task deletes its frames once all remaining servers have read
+ * them.
  */
 import { sleep, systemClock } from '../../../base/time/clock.js';
 import type { OpenedStore } from '../namespace.js';
@@ -24,7 +25,7 @@ export class OrphanCleaner {
     this.#reader = reader;
   }
 
-  /** Runs until the server's scope is stopped. */
+  /** Runs until the server's background tasks are stopped. */
   async run({ store }: OpenedStore): Promise<void> {
     const [scope, { keys, signal }, { newestFrames }] = [this.#scope, this.#scope, this.#reader];
     while (await scope.until(() => this.#departedSenders().length > 0)) {

@@ -3,9 +3,9 @@
  * message passes through the store, and so ends up in its log, its snapshots and its backups.
  *
  * Each request carries a new public key, whose private key exists only in the memory of the
- * requesting server and only for that call. A responder derives an AES key from that key and a new
- * key pair of its own (ECDH). This protects stored data. It does not authenticate the servers, so
- * whoever can write to the store can still send a request.
+ * requesting server and only for that call. A responder generates its own key pair, and derives an
+ * AES key from that pair and the request's public key (ECDH). This protects stored data. It does
+ * not authenticate the servers, so whoever can write to the store can still send a request.
  */
 import { createCipheriv, createDecipheriv, createECDH, createHash, type ECDH } from 'node:crypto';
 

@@ -3,10 +3,11 @@
  * its lease because its process is alive, so the others would keep waiting for its responses.
  *
  * Servers send messages in store keys called _frames_, and acknowledge every frame by rewriting
- * their presence key. While a server is behind, the watchdog sends pings, which are frames without
- * a message. If the server acknowledges none of them, the watchdog deletes its presence key. The
- * server writes the key again when it recovers. Idle servers have nothing to acknowledge, so they
- * cause no writes and the store can sleep.
+ * their _presence key_, the key that makes them a member of the group. While a server is behind,
+ * the watchdog sends pings, which are frames without a message. If the server acknowledges none of
+ * them, the watchdog deletes that server's presence key. The server writes the key again when it
+ * recovers. Idle servers have nothing to acknowledge, so they cause no writes and the store can
+ * sleep.
  *
  * The delay is counted in ticks, and each tick waits for its ping to be written. A server is
  * therefore not blamed for time during which this server or the store was stalled.

@@ -1,5 +1,6 @@
 /**
- * The cache's eviction pass, which frees space when a cache is nearly full.
+ * The cache's eviction pass, which frees space when a cache is nearly full. It works on _records_,
+ * the store keys that hold the cache's entries and bookkeeping.
  *
  * Writers reserve space in blocks (_grants_) by incrementing the shared counter `taken`, and may
  * write while `taken - freed` is within the capacity. Only an eviction pass raises `freed`:
@@ -13,8 +14,9 @@
  * A pass evicts only after it has measured all records. The counters cannot justify eviction,
  * because they also include overwritten and deleted records, and unused grants.
  *
- * No record from before the epoch can appear later, so the measured size remains a valid upper
- * bound forever. A pass can therefore crash at any step, or run concurrently with another. Its
+ * Other processes keep writing during the scan, but only with grants of the new epoch. No record
+ * from before the epoch can therefore appear later, and the measured size remains a valid upper
+ * bound forever. As a result, a pass can crash at any step, or run concurrently with another. Its
  * heartbeat only avoids duplicate work.
  */
 import { nowMs, startBackgroundTimer } from '../../shared/ambient.js';

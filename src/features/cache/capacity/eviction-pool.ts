@@ -1,5 +1,6 @@
 /**
- * Holds the candidates for eviction while the cache's eviction pass scans its records.
+ * Holds the candidates for eviction while the cache's eviction pass scans all _records_ (the store
+ * keys of the cache) to find the least recently used ones.
  *
  * The pool keeps a fixed number of the oldest records seen so far, and drops the youngest when it
  * is full. Records are bucketed by _rank_, a logarithmic measure of age: a higher rank is older and

@@ -3,11 +3,11 @@
  * a page at a time, adds up their size, collects garbage, and ranks the rest for eviction.
  *
  * A _record_ is one key in the store: an entry or load lock, a tag, a chunk of a large value, or an
- * _access report_ (the hashes of keys that a handle recently read). The _epoch_ is the store
- * revision at which the pass began, and only records written before it are deleted. Garbage is
- * anything that can no longer be read, such as an expired or invalidated entry, or chunks without
- * an entry. Eviction approximates LRU: an entry's age is the number of revisions since it was
- * written or last reported.
+ * _access report_ (the hashes of keys that a user of the cache recently read). The _epoch_ is the
+ * store revision at which the pass began, and only records written before it are deleted. Garbage
+ * is anything that can no longer be read, such as an expired or invalidated entry, or chunks
+ * without an entry. Eviction approximates LRU: an entry's age is the number of revisions since it
+ * was written or last reported.
  *
  * The scan does not rely on any earlier count, so it recovers all free space, whether a TTL, a
  * transaction or a process exit freed it.

@@ -2,12 +2,13 @@
  * Makes repeated eviction passes over a cache cheaper, by remembering the header of each _record_
  * (a key that the cache has in the store) from one pass to the next.
  *
- * A pass needs only the size and the header of each record, not its payload, and most records are
- * unchanged since the previous pass. If the records are large, the next pass therefore lists just
- * their keys and revisions, and reads only the records whose revision is new.
+ * An eviction pass scans the whole cache to find the entries to delete. It needs only the size and
+ * the header of each record, not its payload, and most records are unchanged since the previous
+ * pass. If the records are large, the next pass therefore lists just their keys and revisions, and
+ * reads only the records whose revision is new.
  *
- * A header is used only while the store lists its key with the same revision, and every delete
- * checks that revision again.
+ * A record may have been rewritten since the last pass. A remembered header is therefore used only
+ * if the key still has the same revision, and every delete checks that revision again.
  */
 import { headerOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';

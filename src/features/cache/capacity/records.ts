@@ -1,7 +1,8 @@
 /**
  * Bulk reads and deletes of a cache's _records_: the store keys that hold its entries, tags, chunks
- * of large values and access reports. Eviction and `stats` use these functions. Measuring a cache
- * requires reading its values, because the store does not report the size of a key.
+ * of large values and access reports (lists of recently read keys). Eviction and `stats` use these
+ * functions. Measuring a cache requires reading its values, because the store does not report the
+ * size of a key.
  */
 import { byPage, type PagedEntries, withoutValues } from '../../../api/optional-access.js';
 import type { ReadRange, Store, StoreEntry } from '../../../api/store.js';

@@ -1,12 +1,12 @@
 /**
- * Reserves space for the writes of one cache handle, so that all handles together stay within the
- * cache's size limit.
+ * Reserves space for the writes of one cache _handle_ (the result of one `openCache` call), so that
+ * all handles together stay within the cache's size limit.
  *
  * The handles share two counters in the store (`UsageCounters`): `taken`, the bytes ever reserved,
  * and `freed`, the bytes reclaimed. A handle reserves a block of bytes, called a _grant_, by
- * incrementing `taken`, which cannot conflict with other handles. It may use the grant once the
- * result minus `freed` is within the capacity. Later writes draw on the grant without touching the
- * counters.
+ * incrementing `taken`, which cannot conflict with other handles. The handle may use the grant once
+ * the new value of `taken` minus `freed` is within the capacity. Later writes draw on the grant
+ * without touching the counters.
  *
  * When the cache is nearly full, the allocator starts an eviction pass (`EvictionPass`), or waits
  * for another handle's pass to raise `freed`. Each pass begins a new _epoch_, which cancels all

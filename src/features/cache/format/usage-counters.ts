@@ -7,8 +7,9 @@
  *     state-sweep   `freed`: the total bytes reclaimed; also the status of eviction
  *     state-epoch   an empty value, whose revision is the current epoch
  *
- * A writer reserves a block of bytes (a _grant_) by incrementing `taken`. An eviction pass begins a
- * new _epoch_, which cancels all unused grants, and then raises `freed`.
+ * A writer reserves a block of bytes (a _grant_) by incrementing `taken`. An eviction pass reclaims
+ * space. It first begins a new _epoch_, which cancels all unused grants, including those of dead
+ * processes. It then deletes entries and raises `freed`.
  *
  * Invariant: the cache's records plus the unused grants of this epoch take at most `taken - freed`
  * bytes.

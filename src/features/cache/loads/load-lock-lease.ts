@@ -1,5 +1,6 @@
 /**
- * Manages the store lease that a cache handle attaches to its load locks.
+ * Manages the store lease that a cache handle (the result of one `openCache` call) attaches to its
+ * load locks.
  *
  * A _load lock_ is a record that `getOrLoad` writes at a key while it loads the value. The lease
  * makes the store delete the locks if their thread dies, so that another process can take over. All

@@ -4,9 +4,12 @@
  *
  * A load lock (a "claim" in the stored format) is a record written at the entry's own key. It has a
  * unique token, carries the entry's tags, and is attached to a lease so that it disappears if its
- * holder dies. The loaded value replaces the lock only if the lock is still there, and inherits its
- * tag tokens. A delete, overwrite or invalidation during the load therefore keeps the stale result
- * from being served.
+ * holder dies.
+ *
+ * The data may change while it is being loaded, and the loaded value is then stale. The value
+ * therefore replaces the lock only if the lock is still there, and the entry inherits the lock's
+ * tag tokens (the versions of its tags). A delete, overwrite or invalidation during the load thus
+ * keeps the value from being served.
  */
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';

@@ -8,15 +8,16 @@
  * poll the key. If the store is full, down or slow, the value is loaded without a lock and is not
  * cached.
  *
- * The load lock (a "claim" in the stored format) also proves that the value is fresh, because
- * anything that would delete or invalidate the entry cancels the lock too. A caller may therefore
- * use the result of a load only if it has seen that load's lock in the store, or if the load began
- * after its own call.
+ * A load that began before an invalidation may return a stale value, which later callers must not
+ * get. Anything that would delete or invalidate the entry therefore cancels the load lock (a
+ * "claim" in the stored format) too. A caller may use the result of a load only if the caller has
+ * seen that load's lock in the store, or if the load began after the call.
  *
  * A result that may depend on a transaction's snapshot or uncommitted writes is _private_: it is
  * neither cached nor shared, and the callers that waited for it try again (`load-context.ts`). If
- * the transaction's commit can make it valid, its lock is _parked_: it stays in the store until the
- * transaction ends, for at most `storeWaitMs`, and other callers in this handle do not wait for it.
+ * the transaction's commit can make the result valid, the load's lock is _parked_: the lock stays
+ * in the store until the transaction ends, for at most `storeWaitMs`, and other callers in this
+ * handle do not wait for it.
  */
 
 import assert from 'node:assert';

@@ -1,5 +1,6 @@
 /**
- * A cache handle's write queue, which batches calls into atomic commits.
+ * The write queue of a cache handle (the result of one `openCache` call). It batches calls into
+ * atomic commits.
  *
  * Each call is a list of _steps_ that write or delete one key each. One commit is in flight at a
  * time, and the calls that arrive meanwhile share the next one. Before a commit, the writer

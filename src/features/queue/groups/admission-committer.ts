@@ -1,10 +1,11 @@
 /**
- * Commits the job queue's _admissions_, and rations them if the store is full. An admission moves
- * the next job of a group to `waiting/`, where workers can claim it (`admission.ts`).
+ * Commits the job queue's _admissions_, and rations them if the store is full. The jobs of a group
+ * run one at a time, and an admission moves a group's next job to `waiting/`, where a worker can
+ * take it (`admission.ts`).
  *
  * Admitting a job takes space. In a full store, a job is admitted only if it would be near the
  * front of the queue, using the store's reserved space. The other groups are retried after a delay,
- * or once workers have claimed most of the admitted jobs.
+ * or once workers have taken most of the admitted jobs.
  */
 
 import { nowMs } from '../../shared/ambient.js';

@@ -1,6 +1,7 @@
 /**
- * Decides which job queue worker runs the admission step, which lets the next job of each group
- * start (`admission.ts`), and how long the other workers wait.
+ * Decides which job queue worker runs the _admission step_, and how long the other workers wait.
+ * The jobs of a group run one at a time, and that step admits each group's next job to the waiting
+ * jobs (`admission.ts`).
  *
  * Two workers that admit the same jobs make each other's commits fail, so one worker leads and the
  * others stand by. Initially the leader is the first in the list of workers. If it stalls, the

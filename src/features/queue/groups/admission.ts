@@ -3,12 +3,13 @@
  * in order. This maintenance step, which any worker can run, is the only place that lets a group's
  * next job start.
  *
- * A group's jobs wait under `blocked/GROUP/`, where workers cannot claim them. To _admit_ the first
- * one, the step moves it to `waiting/` and writes its id to `busy/GROUP`. The commit that finishes
- * the job deletes that key, which frees the group.
+ * A group's jobs wait under `blocked/GROUP/`, where workers cannot claim (take) them. To _admit_
+ * the first one, the step moves it to `waiting/` and writes its id to `busy/GROUP`. The commit that
+ * finishes the job deletes that key, which frees the group.
  *
- * Each commit that blocks a job or frees a group also writes a _change marker_ that lists those
- * groups, and the step only checks the groups that markers list.
+ * Checking every group in each step would be too slow. Each commit that blocks a job or frees a
+ * group therefore also writes a _change marker_ that lists those groups, and the step checks only
+ * the listed groups.
  *
  * The rest of this directory supports the admission step:
  *

@@ -1,11 +1,14 @@
 /**
  * Reads and deletes the job queue's _change markers_, which tell the admission step
- * (`admission.ts`) which groups may have a job that is ready to start.
+ * (`admission.ts`) which groups may have a job that is ready to start. The jobs of a group run one
+ * at a time: one job keeps the group _busy_, and the others are _blocked_ until the step admits
+ * them. The markers save the step from checking every group.
  *
  * Each commit that blocks a job or frees a group also writes a marker (`meta/notice/…`) that lists
- * those groups. Writing a marker needs no read, so adds do not conflict. A marker is deleted only
- * after reads that began while it existed. If its group was busy then, the commit that frees the
- * group writes a new marker, so no group is forgotten.
+ * those groups. Writing a marker needs no read, so adds do not conflict. The step must not delete a
+ * marker and overlook the job that it announced. It therefore deletes a marker only after checking
+ * the marker's groups with reads that began while the marker existed. If a group was still busy
+ * then, the commit that frees the group writes a new marker.
  */
 
 import { type Batch, reserve } from '../changes.js';

@@ -1,9 +1,10 @@
 /**
  * The job queue's per-group queues: which job of a group comes next.
  *
- * The jobs of a group run one at a time. A group's queue consists of its jobs under
- * `blocked/GROUP/` and its due successors, which are replacements that wait for a running job with
- * their id. Retried jobs come first, and then all others in the order in which they were added.
+ * The jobs of a group run one at a time. A job is _admitted_ when it moves to `waiting/`, where a
+ * worker can claim (take) it. A group's queue consists of its jobs under `blocked/GROUP/` and its
+ * due successors, which are replacements that wait for a running job with their id. Retried jobs
+ * come first, and then all others in the order in which they were added.
  *
  * A group is in one of four states:
  *

@@ -1,18 +1,20 @@
 /**
  * The job queue's key `meta/hints`, which lets workers skip reads that most queues never need.
  *
- * The jobs of a group wait in a per-group queue, out of sight of claims. Before running a job, a
- * worker would have to check whether a group has a job with a higher priority, and whether an older
- * job has joined the claimed job's group ahead of it. The hints record whether either is possible
- * in this queue at all.
+ * A worker _claims_ (takes) jobs from the front of `waiting/`. The jobs of a group run one at a
+ * time, so they wait in a separate queue until the admission step moves them to `waiting/`. Before
+ * running a job, a worker would have to check whether a group has a job with a higher priority, and
+ * whether an older job has joined the claimed job's group ahead of it. The hints record whether
+ * either is possible in this queue at all.
  *
- * A hint is raised before its job is stored, or in the same transaction. That write also updates
- * the fence key, which every claim is conditional on, so no claim can commit after the job without
- * knowing the hint. Hints only ever go up, until `clear` deletes them.
+ * A worker with outdated hints would skip a check that a new job needs. A hint is therefore raised
+ * before its job is stored, or in the same transaction. That write also updates the queue's _fence_
+ * key, which every claim requires to be unchanged, so a claim with outdated hints fails. Hints only
+ * ever go up, until `clear` deletes them.
  *
  * Inside a user's transaction, the write is optional (`api/optional-access.ts`), so that it cannot
- * make the transaction fail. If it is dropped, the admission step raises the hint later, and until
- * then a job with a lower priority may start first.
+ * make the transaction fail. If the write is dropped, the admission step raises the hint later, and
+ * until then a job with a lower priority may start first.
  */
 
 import { optionalRead, optionalWrite } from '../../../api/optional-access.js';

@@ -1,19 +1,20 @@
 /**
- * Keeps a job queue worker from claiming a lower-priority job just before a higher-priority one
- * becomes available. Also does two other checks on groups for the worker's claim loop (see the
- * end).
+ * Keeps a job queue worker from claiming (taking) a lower-priority job just before a
+ * higher-priority one becomes available. Also does two other checks on groups for the worker's
+ * claim loop (see the end).
  *
  * The jobs of a group run one at a time. One job _holds_ the group, and the others are `blocked`.
  * Once the group is _free_, meaning that no job holds it, the admission step moves its next job to
- * `waiting` (`admission.ts`). That takes a separate commit, and so does the start of a successor,
- * which replaces a running job with the same id. A claim made in the gap would overtake them.
+ * `waiting` (`admission.ts`). The move takes a separate commit. So does the start of a _successor_,
+ * a job that replaces a running job with the same id. A worker that claimed a job before such a
+ * commit could start a lower-priority job first.
  *
- * The claim loop therefore consults `PriorityGate` first. It lets pending successors take over, and
- * waits for the admission of _urgent_ groups, for about a second at most. A group is urgent if its
- * next job has a higher priority than a job that the upcoming claims could take. `PriorityGate`
- * never admits a job itself. It finds the candidate groups in the change markers (`meta/notice/…`),
- * which list the groups that may have a job to admit. A job's priority and group are both encoded
- * in its _rank_, the sort key at the end of its key.
+ * The claim loop therefore consults `PriorityGate` first. The gate lets pending successors take
+ * over, and waits for the admission of _urgent_ groups, for about a second at most. A group is
+ * urgent if its next job has a higher priority than a job that the upcoming claims could take.
+ * `PriorityGate` never admits a job itself. It finds the candidate groups in the change markers
+ * (`meta/notice/…`), which list the groups that may have a job to admit. A job's priority and group
+ * are both encoded in its _rank_, the sort key at the end of its key.
  *
  * A worker learns of jobs with a negative priority only by claiming one, so that queues without
  * them need no reads. `recordClaim` checks that claim afterwards.

@@ -2,7 +2,7 @@
  * The background work that every job queue worker does in addition to running handlers.
  *
  * `Maintenance` owns the worker's watch on the queue's `meta/` keys, and routes each change to the
- * claim loop or to one of these tasks:
+ * claim loop (the worker's main loop, which takes waiting jobs) or to one of these tasks:
  *
  * - Promotion (in this file) moves delayed jobs into the queue when they become due.
  * - `Recovery` takes over the jobs of dead workers.

@@ -1,11 +1,11 @@
 /**
  * Crash recovery for the job queue: takes over the jobs of dead workers.
  *
- * A worker is alive as long as its key exists, which is attached to its lease. Each step compares
- * the active jobs with the list of workers. The jobs of a missing worker normally lose an attempt,
- * and are requeued or failed (`afterWorkerLoss`). Every worker runs this step, and conditional
- * writes ensure that only one takeover succeeds. If a full store rejects the takeover, the jobs
- * stay active as _orphans_, and the step is retried.
+ * Each worker has a key that is attached to its lease, and counts as alive while that key exists.
+ * Each step compares the active jobs with the list of workers. The jobs of a missing worker
+ * normally lose an attempt, and are requeued or failed (`afterWorkerLoss`). Every worker runs this
+ * step, and conditional writes ensure that only one takeover succeeds. If a full store rejects the
+ * takeover, the jobs stay active as _orphans_, and the step is retried.
  *
  * Because the step reads the list of workers, it also updates this worker's position in that list
  * (`Rotation`).

@@ -1,6 +1,7 @@
 /**
  * The dependencies that the maintenance tasks of a job queue worker share. One scope lasts as long
- * as one lease of the worker.
+ * as one lease of the worker. Maintenance is the worker's background work, such as recovering the
+ * jobs of dead workers and firing schedules.
  */
 import type { Adder } from '../adder.js';
 import type { JobStore } from '../job-store.js';

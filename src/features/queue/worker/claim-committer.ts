@@ -1,15 +1,18 @@
 /**
  * Builds and sends one commit of a job queue worker. The commit stores the outcomes of finished
  * attempts and claims waiting jobs in the same atomic write. `claim-loop.ts` decides when to commit
- * and how many jobs it wants.
+ * and how many jobs it wants. To _claim_ a job is to take it for this worker, by moving its key
+ * from `waiting/` to `active/`.
  *
  * `ClaimCommitter.run` reduces that number to what the queue's limits allow and what fits into the
  * commit. It normally claims with the store's `move`, which renames the first keys under `waiting/`
- * to `active/WORKER/CLAIM/`. When several workers compete on etcd, they divide the jobs with
- * tickets instead (`tickets.ts`).
+ * to `active/WORKER/CLAIM/`. When several workers compete on etcd, each first writes a _ticket_
+ * that says how many jobs it wants, so that they pick different jobs (`tickets.ts`).
  *
- * The commit is conditional on the worker's key and on the queue's fence key, so it fails if the
- * worker lost its lease, the rules changed, or a running job was cancelled.
+ * A worker must not commit on the basis of outdated state. The commit therefore requires two keys
+ * to be unchanged: the worker's own key, which disappears if the worker loses its lease, and the
+ * queue's _fence_ key, which is written when the queue is paused, its limits change, or a running
+ * job is cancelled.
  */
 import type { MoveResult } from '../../../api/store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
@@ -108,9 +111,9 @@ export class ClaimCommitter {
     const allowed = allowance
       ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
       : wanted;
-    // Outcomes that do not fit into this commit keep their slots. Otherwise they could pile up in
-    // memory, and the worker would have more active jobs than slots, whereas the `activeMax` fast
-    // path assumes that it never does.
+    // A slot is capacity for one job in this worker. Outcomes that do not fit into this commit keep
+    // their slots. Otherwise they could pile up in memory, and the worker would have more active
+    // jobs than slots, which would break the `activeMax` fast path (`limits/limiter.ts`).
     const free = wanted - (pending - batch.count);
     const limit = Math.min(allowed, free, this.#capacityIn(batch, outcomes));
     if (limit > 0) {

@@ -2,19 +2,20 @@
  * The main loop of a job queue worker: it claims waiting jobs, starts an `Attempt` for each, and
  * commits their outcomes.
  *
- * To claim a job is to move its key from `waiting/` to `active/WORKER/`. The loop has one commit in
- * flight at a time. Each commit stores the outcomes of finished attempts and claims as many jobs as
- * there are free slots. Nothing is prefetched, and jobs that finish together share a commit. This
- * class decides when to commit and how many jobs to request, and `ClaimCommitter` builds the
- * commit.
+ * To claim a job is to move its key from `waiting/` to `active/WORKER/`. The worker has one _slot_
+ * for each job that it may run concurrently. The loop has one commit in flight at a time. Each
+ * commit stores the outcomes of finished attempts and claims as many jobs as there are free slots.
+ * Nothing is prefetched, and jobs that finish together share a commit. This class decides when to
+ * commit and how many jobs to request, and `ClaimCommitter` builds the commit.
  *
  * The loop is level-triggered. Events only update its state, and after each step `#stepInMs`
  * derives from that state when the next one is needed. A step therefore does not have to finish
  * everything that it was woken for.
  *
- * Every commit is conditional on the worker's key and on the queue's _fence_ key, which is written
- * when the queue is paused, its limits change, or a running job is cancelled. After a failed commit
- * or watch, the loop re-reads its jobs from the store (`#reconcile`).
+ * A worker must not commit on the basis of outdated state. Every commit is therefore conditional on
+ * the worker's key, which disappears with its lease, and on the queue's _fence_ key, which is
+ * written when the queue is paused, its limits change, or a running job is cancelled. After a
+ * failed commit or watch, the loop re-reads its jobs from the store (`#reconcile`).
  */
 
 import { checkSuccessors, moved } from '../changes.js';

@@ -3,8 +3,9 @@
  * also completes the job (`finish.ts`).
  *
  * The queue adds its own writes to that transaction, and they can be the reason that the store
- * rejects it as too large or for lack of space. These rules decide whether and how to retry it
- * then, and how much time the retry gets.
+ * rejects it as too large or for lack of space. These rules decide whether and how such a
+ * transaction is retried, and how much time the retry gets. A retry may use the store's _reserved
+ * space_, the headroom that a full store still offers to writes that request it.
  */
 
 import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';

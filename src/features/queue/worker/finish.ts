@@ -2,9 +2,11 @@
  * Implements the job queue's `job.finish`, which runs the user's code in a transaction that also
  * completes the job. An attempt creates one `FinishTransaction` on first use.
  *
- * The transaction reads and deletes the job's active key. That key is unique to one claim, so the
- * transaction can commit only while this attempt still owns the job. The user's writes therefore
- * take effect at most once across all attempts.
+ * A worker can lose its job to another worker without noticing, so two attempts may both call
+ * `finish`. To let only one commit, the transaction reads and deletes the job's key under
+ * `active/`. Each time a worker claims (takes) a job, that key gets a new name, so the key exists
+ * only while this attempt owns the job. The user's writes therefore take effect at most once across
+ * all attempts.
  *
  * A job with `keepMs` (a _kept_ job) also stores a result, but its handler has not returned yet
  * when the transaction commits. The transaction writes a provisional record that names this worker,

@@ -9,9 +9,10 @@
  *
  * The job itself and its data are always stored. If they do not fit, the job waits.
  *
- * A full store has some reserved space for writes that request it. The first of its three parts
- * accepts any such write, and the other two only small ones. This file also has the probe that
- * tests the first part for space, and the errors that the worker reports.
+ * A full store has some reserved space for writes that request it. The space has three parts, so
+ * that large writes cannot use up what small ones need: the first part accepts any such write, and
+ * the other two only small ones. This file also tests whether the first part has space left, and
+ * builds the errors that the worker reports.
  */
 
 import { RaftError } from '../../../base/errors.js';

@@ -4,10 +4,10 @@
  * against a job's last attempt only if that job was running alone. Jobs that allow fewer than three
  * attempts are exempt, and never get an extra run.
  *
- * Every attempt starts through `Isolation.enter`. All workers that use the same store in this
- * thread share one `Isolation`. If a last attempt is alone, an `alone/…` key records that for crash
- * recovery. The key is written before the handler starts, and deleted before any other handler
- * starts.
+ * Every attempt (one run of a job's handler) starts through `Isolation.enter`. All workers that use
+ * the same store in this thread share one `Isolation`. If a last attempt is alone, an `alone/…` key
+ * records that for crash recovery. The key is written before the handler starts, and deleted before
+ * any other handler starts.
  *
  * Usually a last attempt is alone only by coincidence. But a _suspect_, which is a job that was
  * involved in several crashes, waits until it is alone and then holds other jobs back. Both waits

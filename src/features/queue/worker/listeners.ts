@@ -2,7 +2,8 @@
  * Emits the events of a job queue worker, and gives user code time to react to them.
  *
  * Code that awaits an event resumes a few microtasks after the listeners have run, and may then
- * close the worker. The worker therefore awaits `reacting` before it claims or starts another job.
+ * close the worker. The worker therefore awaits `reacting` before it takes or starts another job.
+ * Otherwise a job could start just before that `close`.
  */
 import type { EventEmitter } from 'node:events';
 import { throwLater } from '../../../base/time/real-timers.js';

@@ -2,8 +2,9 @@
  * The outcomes of an attempt at a job: what a job queue worker has to commit once the attempt is
  * over, and which events it emits afterwards.
  *
- * `Attempt` decides how an attempt ends, and calls one of the functions here to build its
- * `Outcome`. The worker's claim loop commits that later, together with others.
+ * An attempt is one run of the user's handler. `Attempt` decides how an attempt ends, and calls one
+ * of the functions here to build its `Outcome`. The worker's main loop (`claim-loop.ts`) later
+ * commits several outcomes together.
  */
 
 import { afterFailure, afterSnooze, backoffOf, moved, movedAsIs } from '../changes.js';

@@ -2,8 +2,9 @@
  * A job queue worker's buffer of attempt outcomes (completed, failed, snoozed or requeued) that are
  * not committed yet.
  *
- * The claim loop takes outcomes with `next`, packs them into a batch, and sends it through
- * `commit`. When a commit succeeds, its outcomes leave the buffer and their events are emitted.
+ * The worker's main loop (`claim-loop.ts`) takes outcomes with `next`, packs them into a batch, and
+ * sends it through `commit`. When a commit succeeds, its outcomes leave the buffer and their events
+ * are emitted.
  *
  * Most of this file handles a full store. After a rejection, the commit is retried with less detail
  * about each job (`full-store.ts`), and then with one job per commit. An outcome that still does
@@ -44,7 +45,7 @@ export class PendingOutcomes {
   pending: Outcome[] = [];
   /**
    * The outcomes that do not fit even into the store's reserved space. Their jobs stay active, but
-   * do not occupy a slot.
+   * do not count against the worker's `concurrency`.
    */
   parked: Outcome[] = [];
   /** How many commits a full store has rejected. */

@@ -3,9 +3,9 @@
  * the worker's lease and disappears with it.
  *
  * The key is how other workers know that this one is alive. When it is gone, they take over the
- * worker's jobs. The worker's own claims are conditional on the key, so it cannot claim jobs after
- * that. A lost key is never restored. The worker rejoins with a new `Presence` and a new name
- * instead.
+ * worker's jobs. The worker may not know yet that it has lost the key, so every _claim_ (a commit
+ * that takes waiting jobs) is conditional on the key. A lost key is never restored. The worker
+ * rejoins with a new `Presence` and a new name instead.
  *
  * `signal` aborts when the registration is lost or closed, which stops all tasks that depend on it.
  */

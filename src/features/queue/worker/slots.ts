@@ -1,6 +1,7 @@
 /**
- * Tracks the attempts that occupy the concurrency slots of a job queue worker. The claim loop uses
- * the count to decide how many more jobs it may claim.
+ * Counts the jobs that a job queue worker is running. A worker has `concurrency` _slots_, and each
+ * attempt (one run of the handler) occupies one. The worker's main loop (`claim-loop.ts`) takes
+ * only as many new jobs as there are free slots.
  *
  * The slots belong to the worker and outlive its lease. A handler that has called `job.finish`
  * keeps running when the lease is lost, and must still count against `concurrency` after the worker

@@ -1,5 +1,6 @@
 /**
- * The scheduling primitive behind a job queue worker's claim loop and maintenance work.
+ * The scheduling primitive behind a job queue worker's main loop (`claim-loop.ts`) and its
+ * background work.
  *
  * A `Task` wraps an async step, and runs it when woken, either immediately or on a timer. Runs
  * never overlap, and any wake-ups during a run cause exactly one more. If the step throws, the

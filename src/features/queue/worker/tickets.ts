@@ -1,13 +1,14 @@
 /**
  * How job queue workers divide waiting jobs among themselves on etcd.
  *
- * On etcd, a commit must name its keys, so a worker has to read the waiting jobs before it claims
- * them. If all workers read the same first jobs, one would win and the others would have to retry.
- * Instead, they use the order of etcd's log to give each worker different jobs.
+ * On etcd, a commit must name its keys, so a worker has to read the waiting jobs before it _claims_
+ * them, that is, moves them under its own name to run them. If all workers read the same first
+ * jobs, one would win and the others would have to retry. Instead, they use the order of etcd's log
+ * to give each worker different jobs.
  *
  * A worker writes a _ticket_ with the number of jobs that it wants, under a key that no other
- * worker writes. Reading at the revision of that write, it works out which jobs the earlier tickets
- * will get, and claims the ones after them. The claim deletes the ticket.
+ * worker writes. The worker then reads at the revision of that write, works out which jobs the
+ * earlier tickets will get, and claims the ones after them. The claim deletes the ticket.
  *
  *     tickets by revision:   a wants 2    b wants 1    this worker wants 2
  *     waiting jobs:          1  2         3            4  5                  6  7 …

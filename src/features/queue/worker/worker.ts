@@ -3,12 +3,13 @@
  *
  * The worker acquires a lease, registers a key under it (`Presence`), and serves the queue until it
  * is closed or loses the lease. After a lost lease, it aborts its jobs and rejoins under a new
- * name. For each lease, `#serve` assembles these parts:
+ * name. The worker has `concurrency` _slots_, each for one job, and _claims_ a waiting job by
+ * moving the job's key under the worker's name. For each lease, `#serve` assembles these parts:
  *
  * - `Maintenance` watches the queue, wakes the claim loop, and runs the background tasks.
- * - `ClaimLoop` claims jobs for the free `Slots`, of which there are `concurrency`, and runs the
- *   handler in one `Attempt` per job. Its `PendingOutcomes` buffers the outcomes of attempts, and
- *   its `ClaimCommitter` commits them together with the next claim.
+ * - `ClaimLoop` claims jobs for the free `Slots`, and runs the handler in one `Attempt` per job.
+ *   Its `PendingOutcomes` buffers the outcomes of attempts, and its `ClaimCommitter` commits them
+ *   together with the next claim.
  * - `Rotation` is the worker's position among the live workers, by which they stagger their work.
  * - `Successors` puts jobs that were added with `replace` into effect.
  * - `PriorityGate` delays a claim while a job with a higher priority is about to become available.

@@ -1,8 +1,9 @@
 /**
  * A `Channel` that passes each frame (binary message) to a callback as soon as the replica has
- * written it. On threads, a replica writes frames to ring buffers in shared memory. `BrokerNode`
- * uses this class instead, so that it can forward them through the chistributed broker or to its
- * local client.
+ * written it. A replica (the Raft logic and store of one node) normally writes frames to ring
+ * buffers in shared memory. Under chistributed, a course simulator, each node is a separate
+ * process, and a central broker relays the messages. `BrokerNode` therefore uses this class to
+ * forward each frame to the broker or to the node's own client.
  */
 import type { Lane, Refusal } from '../../../actor/mailbox/link.js';
 import type { Frame } from '../../../actor/mailbox/mailbox.js';

@@ -1,8 +1,8 @@
 /**
- * Executes the `get` and `set` requests that the chistributed broker sends to a `balsa-node`
- * process. It wraps balsa's ordinary `EmbeddedClient`, wired directly to the replica in the same
- * process and to no other node. The response therefore comes from the node that the broker
- * addressed.
+ * Executes the `get` and `set` requests that a `balsa-node` process receives from the broker, the
+ * central process of the course simulator chistributed. This file wraps balsa's ordinary
+ * `EmbeddedClient`, wired directly to the replica in the same process and to no other node. The
+ * response therefore comes from the node that the broker addressed.
  */
 
 import type { Frame } from '../../../actor/mailbox/mailbox.js';

@@ -1,13 +1,14 @@
 /**
- * Converts between the binary frames that balsa's replicas exchange and the JSON messages that the
- * chistributed broker relays between nodes.
+ * Converts between the binary messages (_frames_) that balsa's nodes exchange and the JSON messages
+ * of chistributed, a course simulator whose central process (the _broker_) relays all messages
+ * between nodes.
  *
  *     {"type": "preVote", "destination": "node-2", "source": "node-1", "term": 3, …, "frame": "…"}
  *
  * The named fields, defined in `replica/records/message-record.ts`, are for people to read. Nodes
- * read `frame`, the base64-encoded original, which also contains what the fields omit, such as a
- * client's session. A message without `frame` was written by hand, and is built from its fields
- * instead.
+ * read only `frame`, the base64-encoded original. It also contains what the named fields omit, such
+ * as a client's session. A message without `frame` was written by hand, and is built from its
+ * fields instead.
  */
 
 import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.js';

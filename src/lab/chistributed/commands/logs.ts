@@ -1,6 +1,7 @@
 /**
- * The `logs` command of `.chi` scripts. It prints the last entries of the Raft log of one node, or
- * of every node, and marks those that the node has not committed.
+ * The `logs` command of `.chi` scripts, the test scripts that start a cluster's nodes and inject
+ * faults. It prints the last entries of the Raft log of one node, or of every node, and marks those
+ * that the node has not committed.
  */
 import { printable } from '../../../base/runtime/printable.js';
 import type { Run } from '../run.js';

@@ -2,9 +2,10 @@
  * The dashboard's key browser. `KeyBrowser` reports which key prefixes take up space in the store,
  * lists keys page by page with value previews, and formats a single value as text.
  *
- * Listings come from node reports (`node-reports.ts`), and values from ordinary reads. The keys
- * that balsa uses internally for queues, caches and idempotency records (`once`) are labelled as
- * such, and are left out of a listing unless its prefix selects them.
+ * Listings come from diagnostic reports that are requested from a node (`node-reports.ts`), and
+ * values from ordinary reads. The keys that balsa uses internally for queues, caches and
+ * idempotency records (`once`) are labelled as such, and are left out of a listing unless its
+ * prefix selects them.
  */
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';

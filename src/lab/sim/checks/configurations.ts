@@ -7,7 +7,8 @@
  * newest configuration in its log, and that every commit and election had a quorum. It computes
  * quorums with its own code, so it can also find a bug in `raft/quorum.ts`.
  *
- * In a joint configuration, `voters` are the new voters and `outgoing` are the old ones.
+ * An _operator_ is whoever requests a change. In a joint configuration, `voters` are the new voters
+ * and `outgoing` are the old ones.
  */
 import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
 import type { SimNode } from '../node.js';

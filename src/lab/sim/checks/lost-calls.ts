@@ -6,8 +6,9 @@
  *
  * The nodes cache the responses to a client's writes in its session, so that a retry gets the same
  * response. `allBytes` limits that cache for all anonymous sessions together, and `namedBytes` for
- * those that the application has named. A client that has sent nothing for `silenceMs` is presumed
- * gone.
+ * those that the application has named. To stay within those limits, the nodes may drop cached
+ * responses, and a retry then fails with `RAFT_SESSION_EXPIRED`. That is legitimate for a client
+ * that has sent nothing for `silenceMs`, and is presumed gone.
  *
  * The check is skipped where the scenario itself explains such errors, for example with a small
  * session table or a short request timeout.

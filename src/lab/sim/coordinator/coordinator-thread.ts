@@ -1,6 +1,7 @@
 /**
- * The simulated application thread on which the membership coordinator runs. To the coordinator it
- * is a `Clock`, so controlling its timers controls all of the coordinator's progress.
+ * The simulated application thread on which the membership coordinator (the component behind
+ * `addNode` and `removeNode`) runs. The coordinator sees the thread as a `Clock`, so controlling
+ * its timers controls all of the coordinator's progress.
  *
  * Freezing the thread postpones its timers. Killing it stops them permanently, so pending
  * operations never resume and no cleanup code runs, just as when a real process is killed.

@@ -1,7 +1,8 @@
 /**
  * The membership files in the `dataDir` of a simulated cluster, for runs that test the membership
- * coordinator. Each node's directory holds its identity and a copy of the membership record. The
- * Raft logs are kept separately, on the nodes' own simulated disks.
+ * coordinator (the component behind `addNode` and `removeNode`). Each node's directory holds its
+ * identity and a copy of the membership record, the list of the cluster's nodes. The Raft logs are
+ * kept separately, on the nodes' own simulated disks.
  *
  * The real `MembershipRecorder` writes the files, one step at a time, so that the simulator can
  * inject I/O errors or kill the process between any two steps.

@@ -1,7 +1,7 @@
 /**
- * Carries calls from the membership coordinator to simulated nodes, in place of the calls between
- * threads that a real cluster uses. A call reads the leader's view of the membership, proposes a
- * change, or verifies a node's files.
+ * Carries calls from the membership coordinator (the component behind `addNode` and `removeNode`)
+ * to simulated nodes, in place of the calls between threads that a real cluster uses. A call reads
+ * the leader's view of the membership, proposes a change, or verifies a node's files.
  *
  * As between real threads, the calls to one node stay in order, wait while the node is paused or
  * blocked on its disk, and are executed even if the caller has given up.

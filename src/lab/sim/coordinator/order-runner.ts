@@ -1,5 +1,6 @@
 /**
  * Drives the simulator runs that test the real membership coordinator (`balsa sim --coordinator`).
+ * The coordinator is the component that carries out a cluster's membership changes.
  *
  * `OrderRunner` issues the scenario's _orders_ (calls such as `addNode` or `resize`) one after the
  * other. It counts the coordinator's _steps_, the points where it waits for a node or a disk, and

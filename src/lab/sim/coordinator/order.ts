@@ -1,6 +1,7 @@
 /**
  * Describes, as plain data, the membership changes that a simulator scenario requests from the
- * cluster's real coordinator (`balsa sim --coordinator`).
+ * cluster's real coordinator (`balsa sim --coordinator`). The coordinator is the component that
+ * carries out those changes.
  *
  * An _order_ is one call such as `addNode` or `resize`. It can come with faults that start at a
  * given _step_ of the coordinator, which is a point where the coordinator waits for a node or a

@@ -1,7 +1,8 @@
 /**
- * Lets the real membership coordinator run against a simulated cluster. The coordinator accesses
- * its cluster only through the `ChangeHost` interface: to read the status, to create, start and
- * stop nodes, and to call the leader. `SimulatedHost` implements that interface on a `World`.
+ * Lets the real membership coordinator (the component behind `addNode` and `removeNode`) run
+ * against a simulated cluster. The coordinator accesses its cluster only through the `ChangeHost`
+ * interface: to read the status, to create, start and stop nodes, and to call the leader.
+ * `SimulatedHost` implements that interface on a `World`, the simulator's cluster.
  *
  * Each start of the simulated process gets a new instance.
  */

@@ -36,8 +36,8 @@ export const paperFigures: Readonly<Record<PaperFigure['statistic'], PaperFigure
  * The default assumptions: a LAN on which disk writes dominate the broadcast time (dissertation,
  * chapter 9).
  *
- * `writeMs` is fitted: of 3, 4 and 5 ms, 4 ms is close to Ongaro's measurements for the most
- * ranges. The network delay is an assumption.
+ * `writeMs` was chosen to fit Ongaro's measurements. Of the values 3, 4 and 5 ms, 4 ms matches the
+ * largest number of timeout ranges. The network delay is an assumption.
  */
 export const model: Assumptions = { preVote: false, delayMs: 0.2, writeMs: 4, hasEqualLogs: false };
 

@@ -3,9 +3,10 @@
  * reconfiguration. They create nodes, propose changes directly to a leader, and stop the nodes that
  * no configuration needs any more.
  *
- * They are deliberately less careful than the coordinator of a real cluster. Several work
- * concurrently, and none waits for a leader to be ready: each retries after every loop iteration of
- * its leader, and keeps using that leader even after it has been deposed.
+ * They are deliberately less careful than a real cluster's coordinator (the component behind
+ * `addNode` and `removeNode`), so that they reach Raft's rare cases. Several work concurrently, and
+ * none waits for a leader to be ready: each retries after every loop iteration of its leader, and
+ * keeps using that leader even after it has been deposed.
  */
 
 import { RaftError } from '../../../base/errors.js';

@@ -1,9 +1,11 @@
 /**
  * The registry of the nodes in a simulated cluster. It also maintains the shared memory through
- * which clients find them: the member table, and the list of the nodes' store memories.
+ * which clients find them: the member table, which lists the nodes, and the list of _store
+ * memories_, the buffers that hold each node's keys.
  *
- * Each node occupies a numbered _slot_, which determines its actor id. As in a real cluster, a new
- * node gets the lowest free slot, so it may reuse the actor id of a removed node.
+ * Each node occupies a numbered _slot_, which determines its actor id, the address to which
+ * messages are sent. As in a real cluster, a new node gets the lowest free slot, so it may reuse
+ * the actor id of a removed node.
  */
 import {
   createMemberTable,

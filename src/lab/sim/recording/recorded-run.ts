@@ -15,9 +15,9 @@ export interface RecordedRun extends RunResult {
 }
 
 /**
- * Runs a scenario and returns its result with the recording. `seed` is used only for the title: it
- * is the seed from which the scenario was generated, which shrinking may have changed in
- * `scenario`.
+ * Runs a scenario and returns its result with the recording. `seed` is the seed from which the
+ * scenario was generated, and is used only for the title. `scenario.seed` may differ from it,
+ * because shrinking tries other seeds.
  */
 export async function recordScenario(
   seed: number,

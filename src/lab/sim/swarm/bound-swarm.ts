@@ -129,9 +129,11 @@ function changedOf(wanted: SimBounds): Partial<SimBounds> {
 }
 
 /**
- * Makes a tiny `allBytes`, the limit on all cached responses, take effect. That limit defers a
- * batch only if short responses count towards it and a session has used up its share, so the
- * related limits are lowered too.
+ * Makes a tiny `allBytes`, the limit on all cached responses, take effect. When the cache is over
+ * that limit, a node postpones the rest of a client's batch of writes, but only if the client's
+ * session has used up its share. A session with only a few bytes of responses is normally not
+ * counted at all. The share (`sessionBytes`) and the exemption (`uncountedBytes`) are therefore
+ * lowered too.
  */
 function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
   if (bounds.allBytes === undefined) return bounds;

@@ -1,6 +1,6 @@
 /**
  * Generates the scenarios for `balsa sim --coordinator`, which test the cluster's real membership
- * coordinator.
+ * coordinator, the component that carries out membership changes.
  *
  * A scenario has a few _orders_ (calls such as `addNode` or `resize`) and a light client load. Each
  * order can come with faults that start at a given _step_ of the coordinator, which is a point

@@ -2,8 +2,9 @@
  * The random generators that all kinds of simulator scenarios share: the cluster's options, and the
  * basic faults.
  *
- * Faults are grouped into _families_, such as partitions, message loss, crashes and clock jumps.
- * For swarm testing, a scenario can restrict itself to a few families.
+ * Faults are grouped into _families_, such as partitions, message loss, crashes and clock jumps. A
+ * scenario can restrict itself to a few families, because many runs with a few kinds of fault each
+ * find more bugs than runs with all kinds (swarm testing).
  */
 import type { Prng } from '../../../base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';

@@ -3,8 +3,8 @@
  * simulation, such as one that a module opened at import. No fault would affect such a call and
  * virtual time would not wait for its response, so the run would test nothing.
  *
- * The guard patches the prototypes of the store classes only while a simulation is running, so it
- * costs nothing at other times.
+ * The check, called the _guard_, patches the prototypes of the store classes only while a
+ * simulation is running, so it costs nothing at other times.
  */
 import { methodsWhere } from '../../../api/method-table.js';
 import { RaftError } from '../../../base/errors.js';

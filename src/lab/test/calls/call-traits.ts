@@ -1,7 +1,7 @@
 /**
- * Describes a store call in the terms that matter for choosing its faults: what it does, which
- * locks or leases its client holds, and which calls precede and follow it. `faults/variants.ts`
- * uses these traits to rank the faults that a call can get.
+ * Describes a store call in the terms that `simulate` needs to choose the faults that it injects
+ * into the call: what it does, which locks or leases its client holds, and which calls precede and
+ * follow it. `faults/variants.ts` uses these traits to rank the faults that a call can get.
  */
 import { type BegunCall, type Call, featureOf, isWrite } from './call.js';
 import { argumentOf, keysOf, namedCalls, rowOf } from './call-table.js';

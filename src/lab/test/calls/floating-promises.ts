@@ -1,7 +1,7 @@
 /**
  * Detects _floating_ promises, which nothing awaits, catches or races, so that `forgotten-work.ts`
- * can report a missing `await`. The result of an operation (the _cause_) is followed through the
- * promises that wait for it, to see whether the chain ends in a floating one.
+ * can report a missing `await`. When an operation (the _cause_) finishes, this file follows its
+ * result along the chain of promises that wait for it, to see whether the last one is floating.
  *
  * Async hooks report when a promise is resolved, and when a callback of a promise runs. A promise
  * that is resolved and then runs no callback is floating. `await`, `catch` and `Promise.race` also

@@ -1,12 +1,18 @@
 /**
- * Fails a seed of `simulate` whose test has returned without awaiting a `sim.run`, or a call to a
- * store, queue or cache. Whatever that work would have checked or written was never tested.
+ * Detects a missing `await` in a test that runs under `simulate`. If the test returns while a
+ * `sim.run` or a call to a store, queue or cache is still pending, the test could pass although
+ * that work was never checked. This file fails such a run.
  *
- * A correct test may leave work pending too. Pending work therefore becomes a _suspect_ only if the
- * run had no random faults, or if the work began at the virtual time at which the test returned.
- * The simulation then continues for a while, and a suspect counts as forgotten if its result ends
- * in a floating promise (`floating-promises.ts`). That never happens to the loser of a race, to
- * work with a `catch` handler, or to an endless task such as a worker, a watch or a heartbeat.
+ * A correct test can leave work pending too, such as a heartbeat or the loser of a race, so the
+ * check has two steps:
+ *
+ * First it picks the _suspects_. In a run without random faults, all pending work is suspect. A
+ * fault can delay work that would normally have finished, so in a run with faults, only work that
+ * started just as the test returned is suspect.
+ *
+ * Then the simulation continues for a while. A suspect was forgotten if it finishes and its result
+ * reaches a _floating_ promise, one that nothing awaits, catches or races (`floating-promises.ts`).
+ * An endless task such as a worker or a watch never finishes, and so is never reported.
  */
 import { RaftError } from '../../../base/errors.js';
 import type { FeatureObserver } from '../../../base/runtime/simulated.js';
@@ -142,7 +148,8 @@ export class ForgottenWork {
       const { thread, call, begunAtMs, hasFailed } = cause;
       if (this.timerPromises.has(id)) return false;
       if (call && isDirect) return true;
-      // In a process that stays busy, a floating async function may be the handler of an event.
+      // An async function awaited the call, but nothing awaited that function. If the process is
+      // still busy, the function may be an event handler, which is not meant to be awaited.
       if (call && !isIdle(thread)) return false;
       return begunAtMs === endMs || hasFailed || !hasOnlyStopped(thread, late);
     };

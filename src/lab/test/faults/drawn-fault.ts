@@ -1,4 +1,10 @@
-/** The random faults that `simulate` has chosen for a run, and the sources that supply them. */
+/**
+ * The random faults that `simulate` has chosen for a run, and the sources that supply them.
+ *
+ * A fault begins at an _injection point_, an event such as a store call. The points are known from
+ * the _survey_, a first run of the test without faults. A _variant_ is a kind of fault together
+ * with its timing and length (`variants.ts`).
+ */
 import type { Prng } from '../../../base/prng.js';
 import type { InjectionPoint } from './injection-points.js';
 import type { Survey } from './survey.js';

@@ -1,5 +1,7 @@
 /**
- * Injects the random faults that `SeededFaults` has chosen for a run of `simulate`, and ends them:
+ * Injects the random faults that were chosen for a run of `simulate`, and ends them. Most faults
+ * are aimed at one store call of a client, which is a simulated application process. Each category
+ * is injected differently:
  *
  * - client faults through `ClientFaults`, as the test's manual faults do;
  * - node and network faults through a `Nemesis`, the fault scheduler, with a single planned fault;

@@ -3,8 +3,8 @@
  * outlasts a long TTL.
  *
  * An idle cluster simulates hours in a few steps, but other clients that keep polling would need
- * millions. If the pause uses many steps, the busy clients are therefore paused as well, and resume
- * shortly before the first client does.
+ * millions. If a pause uses many steps (simulated events such as timers and messages), the busy
+ * clients are therefore paused as well, and resume shortly before the first client does.
  */
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';

@@ -1,7 +1,9 @@
 /**
- * Decides whether a random fault of `simulate` gave its call the outcome that it was aimed at. The
- * coverage report counts only those that did. A fault can miss, for example because the call ended
- * before the fault began, or was answered from a buffer without any request.
+ * Decides whether a random fault of `simulate` affected its target. Each fault is aimed at one
+ * store call, and is meant to give that call a particular _outcome_, such as a lost request or a
+ * late response. The coverage report counts only the faults that achieved their outcome. A fault
+ * can miss, for example because the call ended before the fault began, or was answered from a
+ * buffer without any request.
  */
 import type { BegunCall } from '../calls/call.js';
 import type { CallTraits } from '../calls/call-traits.js';

@@ -1,5 +1,6 @@
 /**
- * Decides which random faults each seed of `simulate` gets. `seeded-faults.ts` then injects them.
+ * Decides which random faults each seed (numbered run of the test) gets in `simulate`.
+ * `seeded-faults.ts` then injects them.
  *
  * The test first runs without faults, and the _survey_ (`survey.ts`) records its calls. The plan
  * lists every pair of a surveyed call and a fault that applies to it (`variants.ts`), ordered by

@@ -2,8 +2,9 @@
  * Connects one run of `simulate` to its random faults.
  *
  * The simulated clients report their calls (`fault-hooks.ts`). `SeededFaults` turns each one into
- * an injection point, asks its `FaultSource` whether the point gets a fault (`plan.ts`), and starts
- * that fault at the right moment of the call (`injector.ts`).
+ * an _injection point_ (an event at which a fault may begin), asks its `FaultSource` whether the
+ * point gets a fault (`plan.ts`), and starts that fault at the right moment of the call
+ * (`injector.ts`).
  *
  * `begun` collects the faults, so that a failing run can be replayed with a subset of them. No
  * fault begins while `features.isSparing`, that is, while a library such as the queue protects work

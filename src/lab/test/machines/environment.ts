@@ -1,7 +1,8 @@
 /**
  * The clock, timers and random numbers that one instance of a user's state machine sees while
- * `simulate` replays its commands to check determinism. A trial (`trials.ts`) varies these inputs
- * for one of two instances, to find out whether the state machine depends on them.
+ * `simulate` replays its commands to check determinism. Each experiment, called a _trial_
+ * (`trials.ts`), varies these inputs for one of two instances, to find out whether the state
+ * machine depends on them.
  */
 import { tryOrUndefined } from '../../../base/errors.js';
 import { Prng } from '../../../base/prng.js';

@@ -2,8 +2,10 @@
  * Loads a user's state machine in a new worker thread, as a real node does, and replays recorded
  * commands there. `fresh-module.ts` compares what such threads report.
  *
- * Two instances apply the commands in turn, while a third stays idle. Further instances then apply
- * them with `context.nowMs` moved to other hours, weekdays and seasons.
+ * Two instances apply the commands in turn, while a third stays idle. If the two disagree or the
+ * idle one changes, the instances share state. Further instances then apply the commands with
+ * `context.nowMs` moved to other hours, weekdays and seasons, to expose code that depends on the
+ * time zone only at certain times.
  */
 import { serialize } from 'node:v8';
 import { type Inheritance, loaderPackages } from '../../../actor/supervisor/preloads.js';

@@ -1,6 +1,10 @@
 /**
- * Finds and describes the differences in what a user's state machine returned in worker threads
- * (`fresh-thread.ts`): between the instances of one thread, and between two threads.
+ * Finds and describes the differences that reveal a nondeterministic state machine. `simulate`
+ * replays the same commands on several instances of a user's state machine, in two worker threads
+ * (`fresh-thread.ts`). A difference within one thread means that the instances share state. A
+ * difference between the threads means that the state machine depends on an input such as the
+ * clock. Each thread also has an _idle_ instance, which receives no commands and so must never
+ * change.
  */
 import { deserialize } from 'node:v8';
 import { bufferOf } from '../../../protocol/bytes.js';

@@ -1,23 +1,30 @@
 /**
  * Enforces a job queue's limits across all its workers: `activeMax` (jobs running concurrently) and
- * `startsMax` (job starts per time window). Each worker has one `Limiter`. For each claim, it calls
- * `allowance` to learn how many jobs it may take, `book` to add the necessary checks and writes to
- * the commit, and `correct` once the jobs have started.
+ * `startsMax` (job starts per time window).
  *
- * In the general case a claim is _guarded_: it reads the current usage, and then checks and writes
- * the shared key `starts`. Guarded claims therefore commit one at a time, and each has counted all
- * those before it.
+ * Each worker has one `Limiter`, and consults it for every _claim_, the commit in which the worker
+ * takes waiting jobs. `allowance` says how many jobs the claim may take, `book` adds the necessary
+ * checks and writes to the commit, and `correct` updates the record once the jobs have started.
  *
- * A claim avoids the shared key if each limit has a fast path for it:
+ * Two workers could both see the same free capacity and both use it. To prevent that, a claim reads
+ * the current usage, and its commit then checks and rewrites one shared key, `starts`. The second
+ * of two concurrent claims therefore fails. This check is called the _guard_. The key's value is
+ * the _start log_, the times of recent job starts.
+ *
+ * The guard lets only one claim commit at a time, so a claim skips the guard if it can use a fast
+ * path for each limit:
  *
  *     startsMax   the worker has reserved the starts in advance (`prepaid.ts`)
  *     activeMax   the commit finishes at least as many jobs as it claims, or the slots of all
  *                 workers together fit within the limit
  *
- * `activeMax` is called _ample_ if the slots of all workers fit within it, and _scarce_ otherwise.
- * A new worker whose slots make the limit scarce writes the key `meta/joined` before it counts the
- * active jobs. A claim that relies on an ample limit checks that key, so it either fails or is
- * included in the new worker's count.
+ * A worker has one _slot_ for each job that it can run concurrently. `activeMax` is _ample_ if the
+ * slots of all workers fit within it, and _scarce_ otherwise.
+ *
+ * A new worker can make the limit scarce while the others still skip the guard, so that together
+ * they would exceed the limit. The new worker therefore writes the key `meta/joined` first, and
+ * then counts the active jobs. Every claim that relies on an ample limit requires that key to be
+ * unchanged. An earlier claim is thus included in the count, and a later one fails.
  */
 import { isRaftError } from '../../../../base/errors.js';
 import { assert } from '../../../../raft/assert.js';
@@ -48,8 +55,8 @@ export interface Allowance {
   /** The maximum number of jobs that may start. */
   readonly starts: number;
   /**
-   * How many more jobs may be active under `activeMax`. May be negative after the limit was
-   * lowered.
+   * The free capacity under `activeMax` across all workers, in jobs. May be negative after the
+   * limit was lowered.
    */
   readonly slots: number;
   readonly isPrepaid: boolean;
@@ -93,15 +100,15 @@ export class Limiter {
   #rules: Rules = {};
   #rate: Rate | undefined;
   /**
-   * The state of `activeMax`. It is `ample` if, at the last read, it covered the slots of all
-   * workers.
+   * The state of `activeMax`: `ample` if the limit covered the slots of all workers when the list
+   * of workers was last read.
    */
   #capacity: 'unlimited' | 'ample' | 'scarce' = 'unlimited';
   /** The key `meta/joined`, as it was just before that read. */
   #joined: Check | undefined;
   /**
-   * Whether this worker has yet to write `meta/joined`. Until it does, other workers may rely on a
-   * slot total that does not include it.
+   * Whether this worker has yet to write `meta/joined`. Until then, other workers may rely on a
+   * slot total that omits this worker.
    */
   #mustAnnounceJoin = true;
   #watching: AbortController | undefined;
@@ -201,8 +208,9 @@ export class Limiter {
   /** Adds the checks and writes to a batch that the limits require for a claim of `count` jobs. */
   book({ write, count: ended }: Batch, { isPrepaid, reading }: Allowance, count: number): Booking {
     const rate = isPrepaid ? undefined : this.#rate;
-    // A parked job is active but not running, because a full store rejected its outcome. Once that
-    // was announced, other workers leave it out of their count, so finishing it frees no capacity.
+    // A parked job is active but not running, because a full store rejected its outcome. After this
+    // worker announces such a job, other workers stop counting the job as active, so finishing it
+    // frees no capacity.
     const isAdding = count > ended || this.#parked.isAnnounced;
     if (this.isAmple && isAdding) write.check(this.#joined as Check);
     if (!rate && !(this.isScarce && isAdding)) return { isPrepaid };
@@ -227,9 +235,10 @@ export class Limiter {
   }
 
   /**
-   * Corrects the start log after `count` claimed jobs have started. If the claim took longer than
-   * its timestamp allowed for, the time is moved forward, or the next window would allow too many
-   * starts. If fewer jobs started than were booked, the rest are refunded.
+   * Corrects the start log after `count` claimed jobs have started. The claim logged an estimated
+   * start time. If the jobs started later, the logged time is moved forward, because otherwise the
+   * next window would allow too many starts. If fewer jobs started than were booked, the rest are
+   * refunded.
    */
   async correct({ isPrepaid, logged }: Booking, count: number): Promise<void> {
     const rate = this.#rate;

@@ -2,11 +2,11 @@
  * Keeps parked jobs from counting against a job queue's concurrency limit, `activeMax`.
  *
  * A job is _parked_ when its handler has finished but a full store has no space for the outcome.
- * The job stays active in the store, although it is not running. If other workers counted it
- * against `activeMax`, they might never start the jobs that would free space for it.
+ * The job stays active in the store, although it is not running. If other workers counted the
+ * parked job against `activeMax`, they might never start the jobs that would free space.
  *
- * Its worker therefore publishes an announcement in `meta/parked/WORKER`, which says how many of
- * its active jobs are really running. The other workers use the announcements to correct their
+ * The job's worker therefore writes an _announcement_ to `meta/parked/WORKER`, with the number of
+ * its active jobs that are really running. The other workers use the announcements to correct their
  * count.
  */
 import { isStoreFull, reserve } from '../../changes.js';
@@ -16,8 +16,9 @@ import type { PendingOutcomes } from '../pending-outcomes.js';
 import type { Presence } from '../presence.js';
 
 /**
- * States that at most `running` jobs are running among those from the worker's claims numbered
- * below `nextClaim`. Once true, the statement stays true forever.
+ * A worker numbers its claims, the commits in which it takes jobs. An announcement states that at
+ * most `running` of the jobs from claims below `nextClaim` are running. Once true, the statement
+ * stays true forever.
  */
 type Announcement = readonly [nextClaim: number, running: number];
 

@@ -1,11 +1,12 @@
 /**
  * The fast path of the job queue's rate limit: a busy worker reserves job starts in advance, so
- * that its claims do not contend for the shared log of recent starts (`start-log.ts`).
+ * that it need not update the shared log of recent starts (`start-log.ts`) each time it takes jobs.
+ * Such updates conflict with those of other workers.
  *
  * The worker adds one entry to the log for a part of the remaining quota, with a timestamp one
- * second in the future. This reservation is called a _grant_. All workers count the entry like
- * real starts. When the grant is used up or the second is over, the worker _settles_ it: it
- * replaces the entry with the starts that it actually made.
+ * second in the future. This reservation is called a _grant_. All workers count the entry like real
+ * starts. When the grant is used up or the second is over, the worker _settles_ the grant by
+ * replacing the entry with the starts that were actually made.
  */
 
 import { assert } from '../../../../raft/assert.js';
