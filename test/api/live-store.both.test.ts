@@ -1,6 +1,6 @@
 /**
- * Tests a client of a cluster on real worker threads with the store suite (`suite.ts`), using the
- * balsa and JSON codecs.
+ * Tests a client of a cluster on real worker threads, using the balsa and JSON codecs. It runs the
+ * API tests that every kind of store must pass (`suite.ts`).
  */
 
 import { systemClock } from '../../src/base/time/clock.js';

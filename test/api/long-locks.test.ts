@@ -1,7 +1,8 @@
 /**
- * Tests the fencing of writes that a long-running `withLock` callback makes on the store instead of
- * on `locked`. balsa recognizes such writes by their stack traces, which it captures only at a
- * limited rate.
+ * Tests fencing in a long-running `withLock` callback: once the lock is lost, the callback's writes
+ * must fail, even if it makes them on the store instead of on its `locked` argument. balsa
+ * recognizes such writes by their stack traces. It captures those only at a limited rate, so a
+ * burst of writes suspends the check for a moment.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';

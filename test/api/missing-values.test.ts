@@ -1,7 +1,8 @@
 /**
  * Tests that an option that selects where data lives, or secures a connection, may be omitted but
  * is rejected if it is `undefined`. `suite/arguments.ts` tests the same for the conditions of
- * writes.
+ * writes. The file also tests the special directory name `':memory:'`, and directory names that are
+ * probably mistakes.
  */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

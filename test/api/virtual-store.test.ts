@@ -1,6 +1,6 @@
 /**
- * Tests the real client and nodes with the store suite (`suite.ts`), on one thread and in virtual
- * time.
+ * Tests the real client and nodes on one thread and in virtual time. It runs the API tests that
+ * every kind of store must pass (`suite.ts`).
  */
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';

@@ -1,6 +1,9 @@
 /**
  * Tests that parsers of user input stay fast on very long or deeply nested text. Each input would
  * take minutes or hours to parse in quadratic time.
+ *
+ * `parseEdn()` reads EDN, the format of Jepsen's histories. `parseTagged()` reads JSON in which a
+ * `$balsa` field marks values such as Sets and Dates.
  */
 import test from 'ava';
 import { Command } from 'commander';
@@ -36,7 +39,7 @@ const cases: Record<string, () => boolean> = {
     usageErrorOf(`\n(Did you mean ${'a'.repeat(40)}`.repeat(40_000)).endsWith(
       'a. See "balsa --help".\n',
     ),
-  'an expectation with empty choices': () => {
+  'an .expected file with many empty alternatives': () => {
     const expectation = new Expectation(`${'%% either\n%% or\n%% end\n'.repeat(60)}a`);
     return expectation.firstMismatch('a') === undefined;
   },

@@ -170,7 +170,7 @@ test('isAddress() tells a network address, even a malformed one, from a director
 });
 
 test.serial(
-  'a name like h:2379 is treated as a path if that directory exists, as 0.3.0 may have created it',
+  'a name like h:2379 is treated as a path if that directory exists, because release 0.3.0 may have created it',
   (t) => {
     const before = process.cwd();
     process.chdir(directoryOf(t));

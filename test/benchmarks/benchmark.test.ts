@@ -49,7 +49,7 @@ test('if a text cell differs between runs, the table shows the most frequent tex
   t.is(record.table(runs).rows[0]?.[0], 'snapshot');
 });
 
-test('every benchmark has a unique name and at least one example', (t) => {
+test('every benchmark has a unique name and at least one example command', (t) => {
   t.is(new Set(benchmarks.map(({ name }) => name)).size, benchmarks.length);
   for (const { name, examples } of benchmarks) t.true(Object.keys(examples).length > 0, name);
 });

@@ -92,7 +92,7 @@ test('the speed table in the README matches docs/benchmarks.md', async (t) => {
   t.is(withSpeeds(readme, page), readme, 'balsa bench report renews both');
 });
 
-test('a parameter sweep has a table row for each point and a plot line for each load', (t) => {
+test('the section for a parameter sweep has a table row for each configuration, and a plot line for each number of calls in flight', (t) => {
   const point = (delayMs, outstanding, median) => ({
     config: { delayMs, outstanding },
     opsPerSecond: median,
@@ -107,7 +107,7 @@ test('a parameter sweep has a table row for each point and a plot line for each 
   t.regex(plots['sweep.svg'], /64 in flight: 9,000 at 0 ms, 6,000 at 5 ms\./);
 });
 
-test('one-node and three-node results each appear next to their Redis run, above the commands', (t) => {
+test('a section shows one-node and three-node results each next to their Redis results, followed by the commands that were run', (t) => {
   const speeds = (figure: number, theirs: number): Result =>
     runOf({ 'sets, 16 in flight': [1, 1], 'sets, 64 in flight': [figure, theirs] });
 
@@ -166,7 +166,7 @@ test('a new section replaces the one with the same title, and the other sections
   t.is(withSection(page, renewed), page.replace(single, renewed));
 });
 
-test('a section is dropped if it names no commit, or if no benchmark covers its question', (t) => {
+test('an old section is dropped if it does not name the commit that was measured, or if its heading matches no benchmark', (t) => {
   const idle = section('idle', 'Measured at b.');
   const page = `# Benchmarks\n\n${section('single', '')}\n\n## Why?\n\nMeasured at a.\n`;
 

@@ -1,6 +1,7 @@
 /**
  * Tests how `balsa bench` plans and interprets a parameter sweep. A point is one combination of
- * parameters. Its latency bound is the lowest latency that the simulated network allows.
+ * parameters. Its latency bound is the lowest latency that the simulated network allows. The file
+ * also covers fault schedules (`--fault`), finding a run's bottleneck, and the CSV output.
  */
 import test from 'ava';
 import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.js';
@@ -14,7 +15,7 @@ import { scheduleOf } from '../../benchmarks/cluster/schedule.js';
 import { csvOf } from '../../src/base/format/csv.js';
 import { Prng } from '../../src/base/prng.js';
 
-test('a simulated network, even without delay, or a fault disables the fast path for reads', (t) => {
+test('with a simulated network (even without delay) or a fault, reads use ReadIndex instead of shared memory', (t) => {
   const modes = [{}, { delayMs: 0 }, { fault: 'crash-n1@1s' }].map((one) => pointOf(one).readMode);
 
   t.deepEqual(modes, ['memory', 'read-index', 'read-index']);

@@ -1,6 +1,7 @@
 /**
  * Tests `balsa explain`, which steps through a transcript: a scripted Raft scenario such as Figure
- * 8 of the Raft paper.
+ * 8 of the Raft paper. A transcript shows the nodes' logs and the events of each step. `--messages`
+ * also shows the messages between the nodes.
  */
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -68,7 +69,7 @@ test('a step shows the log indexes, and marks only what changed', async (t) => {
   ]);
 });
 
-test('the same event on several nodes takes one line', async (t) => {
+test('an event that happens on several nodes is printed as one line', async (t) => {
   const { stdout } = await balsaHere(['explain', 'figure-8']);
 
   t.regex(stdout, /^ {2}n2, n3 and n4 accepted n5 as the leader of term 5$/m);
@@ -95,12 +96,12 @@ function stepThrough(input: string): string {
   return execFileSync(process.execPath, words, { input, encoding: 'utf8', timeout: 60_000 });
 }
 
-test('in a terminal, b goes back and q quits @slow', (t) => {
+test('in a terminal, typing b shows the previous step, and typing q quits @slow', (t) => {
   const shown = stepThrough('b\n\n\nb\nq\n\n').match(/\([a-e]\)(?= n)/g);
 
   t.deepEqual(shown, ['(a)', '(b)', '(a)']);
 });
 
-test('at the end of input, the output ends with a newline for the shell @slow', (t) => {
+test('when standard input ends, the output ends with a newline, so that the shell prompt starts on a new line @slow', (t) => {
   t.true(stepThrough('').endsWith('\n'));
 });

@@ -1,6 +1,6 @@
 /**
- * Tests the documentation examples that are complete files by running them in a temporary project,
- * and tests that the `runAlone` recipe recovers from a job that throws.
+ * Tests the documentation examples that are complete files, by running them in a temporary project.
+ * Also tests the manual's example function `runAlone()`, which runs one job at a time.
  */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,8 @@
 /**
  * Tests the generator of the API reference (`npm run reference`): docs/reference/ is up to date,
- * its links and tables are well formed, and the source documents every export and option.
+ * its links and tables are well formed, and the source documents every export and option. The
+ * generator reads doc comments, and the validation tables that define each option's range and
+ * default.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

@@ -1,4 +1,10 @@
-/** Tests boundary cases of revisions, timing and write outcomes on the simulated etcd. */
+/**
+ * Tests boundary cases of revisions, timing and write outcomes for a store on etcd, using a
+ * simulated etcd in virtual time.
+ *
+ * A member is one etcd server, and a compaction discards old revisions. To detect whether etcd was
+ * restored from a backup, the store rereads a key at a revision that it has seen before.
+ */
 import test from 'ava';
 import { classifyFailure } from '../../src/etcd/failure.js';
 import { codeOf, inShort } from '../api/suite/stage.js';
@@ -75,7 +81,7 @@ test.serial('a lease is renewed three times per TTL, even if each renewal is slo
 });
 
 test.serial(
-  'after a compaction, the check for an etcd restore stops reading old revisions, and watches keep working',
+  'after a compaction, the store stops rereading old revisions to detect a restore, and watches keep working',
   async (t) => {
     const { etcd, store, other } = await twoStores();
     await etcd.until(store.set('a', 1));

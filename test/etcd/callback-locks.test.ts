@@ -1,6 +1,7 @@
 /**
  * Tests `withLock` on the simulated etcd, with callbacks that never finish and with writes that
- * reach etcd's limit of 128 comparisons.
+ * reach etcd's limit of 128 comparisons. Each write inside the callback uses one of those
+ * comparisons to check that the lock is still held.
  */
 import test from 'ava';
 import { DrivenEtcd } from './simulated/driven.js';
@@ -30,7 +31,7 @@ test.serial(
 );
 
 test.serial(
-  'inside withLock, a write that leaves no comparison for the lock is rejected, unless it passes lock: []',
+  'inside withLock(), a write that needs all 128 comparisons itself is rejected, unless lock: [] turns off the lock check',
   async (t) => {
     const etcd = new DrivenEtcd();
     const store = etcd.client().store();

@@ -1,4 +1,7 @@
-/** Tests the CLI commands for keys and locks against a real etcd. */
+/**
+ * Tests the CLI commands for keys and locks against a real etcd. A codec is the encoding of a
+ * store's values.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openStore } from '../../src/index.js';

@@ -1,4 +1,8 @@
-/** Tests that no call on a real etcd starves while another client keeps writing to the same key. */
+/**
+ * Tests that no call on a real etcd starves while another client keeps writing to the same key.
+ * Some calls, such as `increment()`, must read the key and then commit a conditional write, which
+ * they retry after a conflict. `once` is the option for an idempotency key.
+ */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from './members.js';
 

@@ -1,6 +1,7 @@
 /**
- * Tests the fixes for publicly reported bugs on a real etcd whose leader is killed. Each bug has a
- * program that reproduces it and a "cure", which is the same logic written correctly with balsa.
+ * Tests that balsa avoids bugs that were publicly reported in other projects, on a real etcd whose
+ * leader is killed. Each bug has a program that reproduces it and a "cure", which is the same logic
+ * written correctly with balsa.
  */
 import { openStore } from '../../src/open-store.js';
 import { bugs } from '../lab/test/public-bugs/bugs.js';

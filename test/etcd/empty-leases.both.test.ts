@@ -2,8 +2,9 @@
  * Tests that the store revokes the empty leases that writes with a TTL leave behind on etcd, and
  * never revokes a lease that still has a key.
  *
- * Some etcd versions omit keys when they list the keys of a lease, so the store also scans its
- * prefix to find out which leases are in use.
+ * To find an empty lease, the store asks etcd to list the lease's keys. Some etcd versions omit
+ * keys from that list, so the store also scans all keys under its own prefix. It pauses between
+ * scans to limit their cost, and scans once more in `close()`.
  */
 
 import { Prng } from '../../src/base/prng.js';
@@ -334,7 +335,7 @@ test.serial(
 );
 
 test.serial(
-  'an empty lease is listed only once more after the scan if there is no prefix or no concurrent write',
+  "etcd is asked for an empty lease's keys only once more after the scan, if the store has no prefix or nothing was written meanwhile",
   async (t) => {
     for (const prefix of ['', 'app/']) {
       const etcd = new NotedEtcd();
@@ -350,7 +351,7 @@ test.serial(
 );
 
 test.serial(
-  'many empty leases cut short the pause that follows a slow scan of a few keys',
+  'after a slow scan of a few keys, the next scan starts early if many empty leases have accumulated',
   async (t) => {
     const etcd = new NotedEtcd();
     const client = etcd.client();

@@ -3,7 +3,8 @@
  * election, on a shared lease, on later pages of a scan, and in writes at etcd's limits. Also tests
  * that a client with a wrong clock deletes nothing by reading.
  *
- * Each lease id encodes the time window in which the keys of that lease expire.
+ * Each lease id encodes the time window in which the keys of that lease expire. Keys that expire at
+ * about the same time share a lease.
  */
 import test from 'ava';
 import { sleep } from '../../src/base/time/clock.js';
@@ -33,7 +34,7 @@ async function passMinuteWithElection({ etcd, pass }): Promise<void> {
   await pass(1_000);
 }
 
-test('a lease id encodes its expiry window, and counts as due from the start of that window', (t) => {
+test('a lease id encodes its expiry window, and its keys may count as expired from the start of that window', (t) => {
   const fromMs = Date.UTC(2031, 5, 7, 1, 2, 3, 4);
   const numberOf = (id: string): bigint => BigInt(`0x${id}`);
   for (const widthMs of widthsMs) {
@@ -274,7 +275,7 @@ onEtcd(
 );
 
 onEtcd(
-  'a short TTL is counted anew if etcd is slow to grant the lease, so the key does not expire early',
+  'a short TTL restarts if etcd is slow to grant the lease, so the key does not expire early',
   async (t, { etcd }) => {
     const client = etcd.client();
     const delaysMs = [900, 900];

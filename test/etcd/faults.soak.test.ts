@@ -1,6 +1,7 @@
 /**
  * Tests writes, watches and locks on a real etcd while its members are killed or hang. The tests
- * don't sleep: each fault starts after a given number of calls has succeeded.
+ * don't sleep: each fault starts after a given number of calls has succeeded. After a write fails,
+ * `error.settle()` finds out whether it was applied.
  */
 import { once } from 'node:events';
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';

@@ -1,6 +1,8 @@
 /**
  * Tests conditional writes on a real etcd. A condition that etcd can evaluate takes one request,
- * and a range that a transaction has read takes one comparison per key.
+ * and a range that a transaction has read takes one comparison per key. etcd allows 128 comparisons
+ * per request, of which the `retry` and `once` options each use one. With the `exactlyOnce` option,
+ * the store detects duplicate requests.
  */
 import { loadEnvironment } from '../../src/etcd/environment.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';

@@ -1,6 +1,7 @@
 /**
  * Tests the writes that a real etcd rejects permanently: those that exceed its limit of 128
- * operations, and all writes during a corruption alarm. Also tests reads of an empty range.
+ * operations, and all writes during a corruption alarm. Also tests reads of an empty range. The
+ * `retry`, `once` and `lock` options each use one of the 128 operations.
  */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all, codeOf } from '../api/suite/stage.js';

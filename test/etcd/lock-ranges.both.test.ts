@@ -1,6 +1,7 @@
 /**
  * Tests that range reads, counts, deletes and watches on a real etcd skip the keys that implement
- * locks, and no other keys.
+ * locks, and no other keys. Each holder or waiter has a key named LOCK/LEASE_ID, which sorts among
+ * the application's keys.
  */
 import type { ExecutionContext } from 'ava';
 import type { Lock } from '../../src/api/store.js';

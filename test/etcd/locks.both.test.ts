@@ -1,6 +1,9 @@
 /**
  * Tests locks on a real etcd: which keys count as holders and waiters, how locks are listed and
  * broken, and how many requests waiting costs.
+ *
+ * Each holder or waiter has a key named LOCK/LEASE_ID. These keys sort among the application's
+ * keys, unless the `separateLocks` option moves them elsewhere.
  */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';

@@ -1,6 +1,7 @@
 /**
- * Tests authentication with a real etcd, including expired tokens. A proxy imitates the etcd
- * versions that restrict the `Status` request.
+ * Tests authentication with a real etcd, including expired tokens. When a store opens, it sends a
+ * `Status` request, which some etcd versions answer only for the root user. A proxy imitates those
+ * versions.
  */
 import type { ExecutionContext } from 'ava';
 import { openStore } from '../../src/index.js';

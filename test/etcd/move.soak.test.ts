@@ -1,6 +1,7 @@
 /**
- * Tests how the client carries out `move` on a real etcd. The store suite in test/api/suite/ tests
- * the guarantees of `move` itself.
+ * Tests how the client carries out `move()`, which renames the first keys under a prefix, on a real
+ * etcd. It reads the keys, and then renames them in one request, which is limited in size and to
+ * 128 operations. test/api/suite/move.ts tests the guarantees of `move()` itself.
  */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf } from '../api/suite/stage.js';

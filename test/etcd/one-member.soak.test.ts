@@ -1,6 +1,7 @@
 /**
- * Tests a single real etcd member with the store suite, behind a proxy that responds like etcd 3.7.
- * `store.soak.test.ts` runs the same suite on three members, without a proxy.
+ * Tests a store on a single real etcd member, behind a proxy that responds like etcd 3.7. It runs
+ * the API tests that every kind of store must pass (test/api/suite/). `store.soak.test.ts` runs the
+ * same tests on three members, without a proxy.
  */
 
 import { systemClock } from '../../src/base/time/clock.js';

@@ -2,6 +2,9 @@
  * Tests the outcome that a failed write on etcd reports (`rejected` or `unknown`), and what
  * `error.settle()` finds out later. A proxy in front of a real etcd drops, delays and forges
  * responses.
+ *
+ * `settle()` reports "done" if the write was applied. With the `exactlyOnce` option, each write
+ * also updates a leased idempotency key in etcd, which lets the store resend the write safely.
  */
 
 import type { ExecutionContext } from 'ava';
@@ -90,7 +93,7 @@ withEtcd(
 );
 
 withEtcd(
-  "a write has the outcome 'rejected' if etcd returns an error that precedes any change",
+  "a write has the outcome 'rejected' if etcd's error shows that nothing was changed",
   async (t) => {
     const { relay, store } = await stage(t);
 
@@ -196,7 +199,7 @@ withEtcd(
 );
 
 withEtcd(
-  'a condition that fails on a retry also keeps the first attempt from being applied',
+  'if the condition of a resent cas() fails, the delayed first request cannot be applied later either',
   async (t) => {
     const { relay, store, direct } = await stage(t, idempotent);
     const holding = relay.next(write, (one) => one.hold().finally(() => drop(one)));
@@ -298,7 +301,7 @@ withEtcd(
 );
 
 withEtcd(
-  'concurrent first writes request a single lease, and aborting one of them does not abort the others',
+  "with exactlyOnce, a store's first concurrent writes request a single lease, and aborting one does not abort the others",
   async (t) => {
     const { relay, store } = await stage(t, idempotent);
 

@@ -1,7 +1,8 @@
 /**
  * Tests the store on a real etcd as a user whose role covers only the store's prefix, while another
  * application has keys around it. A proxy records every request that leaves the prefix or is
- * denied, even if the store ignores the error.
+ * denied, even if the store ignores the error. The file also runs the API tests that every kind of
+ * store must pass (test/api/suite/) as that user.
  */
 import test from 'ava';
 import { systemClock } from '../../src/base/time/clock.js';

@@ -1,6 +1,7 @@
 /**
  * Tests a store that reaches etcd through proxies and load balancers, or whose URL includes members
- * that cannot serve requests.
+ * that cannot serve requests. One example is a learner, a non-voting member that rejects client
+ * requests.
  */
 
 import { spawn } from 'node:child_process';

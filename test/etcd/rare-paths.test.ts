@@ -1,6 +1,7 @@
 /**
  * Tests behavior on the simulated etcd that occurs only at an internal limit or with a rare
- * ordering of messages.
+ * ordering of messages. Range reads fetch keys in pages, whose size adapts to the values. `once` is
+ * the option for an idempotency key.
  */
 import test from 'ava';
 import { all, codeOf } from '../api/suite/stage.js';

@@ -1,6 +1,7 @@
 /**
- * Tests the randomly generated programs of test/generated/ on the simulated etcd, with faults and
- * very small internal limits.
+ * Tests the store, the queue and the cache on a simulated etcd, with faults and very small internal
+ * limits. Each test makes random calls, and checks their results against a simple reference model
+ * (see test/generated/rounds.ts).
  */
 import test from 'ava';
 import { seedsOf } from '../support/seeds.js';

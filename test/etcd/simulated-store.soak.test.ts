@@ -1,5 +1,6 @@
 /**
- * Tests the simulated etcd with the store suite (test/api/suite/), which also runs on a real etcd.
+ * Tests a store on a simulated etcd in virtual time. It runs the API tests that every kind of store
+ * must pass (test/api/suite/), which also run on a real etcd.
  */
 import test from 'ava';
 import { testStore } from '../api/suite.js';

@@ -1,6 +1,7 @@
 /**
- * Tests a real three-member etcd with the store suite (test/api/suite/), once with the default
- * options and once with the JSON codec and `exactlyOnce`.
+ * Tests a store on a real three-member etcd. It runs the API tests that every kind of store must
+ * pass (test/api/suite/), once with the default options and once with the JSON codec and
+ * `exactlyOnce`.
  */
 
 import { systemClock } from '../../src/base/time/clock.js';

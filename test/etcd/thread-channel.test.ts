@@ -1,6 +1,6 @@
 /**
  * Tests the worker thread that carries the gRPC connections of all stores when fake timers or Jest
- * are in use.
+ * are in use. Each connection is called a channel.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:net';

@@ -1,6 +1,7 @@
 /**
  * Tests keys with `ttlMs` on a real etcd: they share leases and never expire early, and leases
- * without keys are revoked.
+ * without keys are revoked. etcd expires keys only through leases, so the store requests ("grants")
+ * a lease for each group of keys that expire at about the same time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';

@@ -1,4 +1,8 @@
-/** Tests the store against other etcd versions than the installed one, which a proxy imitates. */
+/**
+ * Tests the store against other etcd versions than the installed one, which a proxy imitates. The
+ * store recognizes the keys of a lock's holder and waiters by their leases, but etcd 3.7 omits
+ * leases from reads that ask only for keys.
+ */
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all, codeOf } from '../api/suite/stage.js';

@@ -1,6 +1,9 @@
 /**
  * Tests the documented behavior in cases where etcd's guarantees are weaker than one might expect,
  * and scenarios from bug reports against other etcd clients. The tests run on the simulated etcd.
+ *
+ * For example, an etcd leader that hangs and then resumes can briefly act on its outdated state: it
+ * may revoke leases that were renewed in the meantime, or return old values.
  */
 import type { Lock } from '../../src/api/store.js';
 import { codeOf, inShort } from '../api/suite/stage.js';
@@ -58,28 +61,31 @@ soak(
   },
 );
 
-soak('a hung leader causes no early expiry of keys written while it hung', async (t) => {
-  const { etcd, store, other } = await twoStores({ revokesOnWake: true });
-  const ttlMs = 100_000;
-  await etcd.until(store.set('gone', 1, { ttlMs }));
-  await etcd.until(store.delete('gone'));
-  await etcd.pass(20_000);
-  const wake = etcd.takeOut(etcd.leader, 'hung');
-  await etcd.pass(10_000);
-  await etcd.until(store.has('next'));
-  await etcd.until(other.has('new'));
-  await etcd.until(store.set('next', 1, { ttlMs }));
-  await etcd.until(other.set('new', 1, { ttlMs }));
-  await etcd.pass(75_000);
+soak(
+  'keys that are written while the old leader hangs do not expire early when it resumes',
+  async (t) => {
+    const { etcd, store, other } = await twoStores({ revokesOnWake: true });
+    const ttlMs = 100_000;
+    await etcd.until(store.set('gone', 1, { ttlMs }));
+    await etcd.until(store.delete('gone'));
+    await etcd.pass(20_000);
+    const wake = etcd.takeOut(etcd.leader, 'hung');
+    await etcd.pass(10_000);
+    await etcd.until(store.has('next'));
+    await etcd.until(other.has('new'));
+    await etcd.until(store.set('next', 1, { ttlMs }));
+    await etcd.until(other.set('new', 1, { ttlMs }));
+    await etcd.pass(75_000);
 
-  wake();
-  await etcd.pass(200);
+    wake();
+    await etcd.pass(200);
 
-  t.deepEqual(await etcd.until(store.getMany(['next', 'new'])), [1, 1]);
-});
+    t.deepEqual(await etcd.until(store.getMany(['next', 'new'])), [1, 1]);
+  },
+);
 
 soak(
-  'a stale read from a member that resumes after a hang makes watches fail as they do after a restore',
+  'if a member resumes after a hang and returns an old value, watches fail as if etcd had been restored from a backup',
   async (t) => {
     const { etcd, store } = await twoStores({ readsStaleOnWake: true });
     await etcd.until(store.set('a', 'old'));

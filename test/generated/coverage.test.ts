@@ -1,6 +1,7 @@
 /**
- * Tests that the generated programs can produce every public method and option, and also call each
- * method without options.
+ * Tests that the randomized tests in this folder cover the whole public API. Their "generated
+ * programs" are sequences of random calls, whose results are checked against a reference model. The
+ * programs must be able to call every public method, with each of its options and without any.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';

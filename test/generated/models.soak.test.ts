@@ -1,6 +1,7 @@
 /**
- * Tests that the reference models reject falsified histories. A model that accepted too much would
- * pass every seed and find no bugs.
+ * Tests the reference models against which the randomized tests in this folder check their results.
+ * Each test records a correct run, falsifies the result of one call, and expects the model to
+ * reject it. A model that accepted too much would find no bugs.
  */
 import test from 'ava';
 import { runEmbedded } from './embedded.js';

@@ -1,6 +1,7 @@
 /**
- * Tests real processes that share a store with generated programs: random calls whose results are
- * checked against a reference model. The `mixed` CI jobs run the same programs with two releases.
+ * Tests a store that real processes share, while they are killed and frozen. The processes make
+ * random calls, whose results are checked against a reference model (see `rounds.ts`). The `mixed`
+ * CI jobs run the same calls with two different releases.
  */
 import test from 'ava';
 import { seedsOf } from '../support/seeds.js';

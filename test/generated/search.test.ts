@@ -1,4 +1,8 @@
-/** Tests the linearizability search in `search.ts` on small histories of a register. */
+/**
+ * Tests the search in `search.ts`, which looks for a linearization: an order of concurrent
+ * operations that explains their results. The cases are small histories of a register, which is a
+ * single value that can be read and written, and that may expire after 100 ms.
+ */
 import test from 'ava';
 import { deadEndOf, type Model } from './search.js';
 

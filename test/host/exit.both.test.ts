@@ -1,6 +1,7 @@
 /**
  * Tests that a process that exits without calling `close` leaves no lock file. This matters on file
- * systems such as NFS, where a stale lock can't be detected.
+ * systems such as NFS, where a stale lock can't be detected. balsa removes the file in a listener
+ * for the process's 'exit' event.
  */
 import { createCluster } from '../../src/index.js';
 import { filesIn } from '../package/project.js';

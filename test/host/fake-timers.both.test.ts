@@ -1,6 +1,8 @@
 /**
  * Tests calls, timeouts, failover and `close` while a test's fake timers are installed, and after
- * they are removed.
+ * they are removed. balsa uses real timers, but follows the time that a test skips if the fake
+ * clock also advances automatically (`shouldAdvanceTime`). With `threads: 0`, the nodes run on the
+ * test's thread.
  */
 
 import { FakeTime } from '../../src/base/time/fake-time.js';
@@ -72,7 +74,7 @@ class AdvancingClock implements Disposable {
 }
 
 test.serial(
-  'with threads: 0, time skipped by fake timers expires a ttlMs, but not early',
+  'with threads: 0, a key expires once fake timers have skipped past its TTL, and not before',
   async (t) => {
     using clock = new AdvancingClock();
     await using cluster = await createCluster({ threads: 0 });

@@ -1,6 +1,9 @@
 /**
- * Tests that time during which the process is frozen counts toward TTLs, but not toward call
- * timeouts.
+ * Tests that time during which the process is frozen, for example by SIGSTOP, counts toward TTLs
+ * but not toward call timeouts.
+ *
+ * To detect a freeze, balsa checks the clock periodically while any of its timers is pending. A
+ * check that runs much too late means that the process was either frozen or busy.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +17,7 @@ import { fixture } from './program.js';
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 
 onLinux(
-  'a SIGSTOP that outlasts the call timeout fails no call, but expires a ttlMs',
+  'if the process is stopped for longer than the call timeout, no call times out, but TTLs still expire',
   async (t) => {
     const limitMs = 4_000;
     const child = spawn(process.execPath, [fixture('freezes'), `${limitMs}`]);
@@ -32,7 +35,7 @@ onLinux(
 );
 
 test.serial(
-  'a late timer check counts as a freeze only for the time during which the process used no CPU',
+  'time that the process spent using the CPU does not count as frozen, even if it delayed the periodic check',
   (t) => {
     const watch = new Freezes(() => 0);
     const { user, system } = process.cpuUsage();
@@ -49,7 +52,7 @@ test.serial(
   },
 );
 
-test.serial('freeze detection stops once all timers have fired or been cancelled', async (t) => {
+test.serial('the periodic check stops once all timers have fired or been canceled', async (t) => {
   const timer = systemClock.setTimer(60_000, () => {});
   await sleep(systemClock, 1);
   t.is(freezes.waits, 1);

@@ -1,6 +1,10 @@
 /**
  * Tests that the modules that an application preloads (with `--require` or `--import`) don't run in
  * the nodes' threads, unless a custom state machine needs them.
+ *
+ * To find out which preloads a state machine needs, balsa imports it in trial threads with
+ * different preloads. Two kinds of preload are known by name: loaders such as tsx, which only load
+ * modules, and Yarn's .pnp.cjs, without which no thread can find a package.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -68,7 +72,7 @@ soak(
 );
 
 soak(
-  'a preloaded module that creates a cluster with a missing state machine is tried in only one thread',
+  'if a preload itself creates a cluster whose state machine is missing, it runs in one trial thread instead of recursively',
   async (t) => {
     const cwd = emptyProject(t, files);
 
@@ -89,7 +93,7 @@ test("a thread without preloads keeps the process's permission flags and export 
   t.false('NODE_OPTIONS' in Object(env));
 });
 
-test("loaders are recognized by their package, and Yarn's .pnp.cjs is required in every thread", (t) => {
+test("a preload counts as a loader only if it belongs to a known loader package, and Yarn's .pnp.cjs is kept for every thread", (t) => {
   const loaders = ['ts-node/register', '/app/node_modules/tsx/dist/cjs/index.cjs', '/app/.pnp.cjs'];
   const others = ['tsx-metrics', '/app/node_modules/tsx/dist/preflight.cjs', '/tsx/register.js'];
   const execArgv = [...loaders, ...others].flatMap((name) => ['-r', name]);

@@ -1,6 +1,7 @@
 /**
- * Tests balsa with a replaced global `Promise`, and with commit promises that misbehave.
- * `runtimes/` tests the real libraries that replace `Promise`.
+ * Tests that balsa works if a library replaces the global `Promise`, and that a transaction fails
+ * safely if the promise for its commit misbehaves. These tests use imitations, while `runtimes/`
+ * uses the real libraries.
  */
 import test from 'ava';
 import { connect, createCluster } from '../../src/index.js';

@@ -1,6 +1,9 @@
 /**
  * Tests balsa and `balsa/test` under real test runners and tsx. Most of them are installed from the
  * registry, so these tests are only part of the soak run.
+ *
+ * `balsa/test` provides `simulate()`, which runs a test under faults that are chosen by a random
+ * seed, and reports the seed if the test fails.
  */
 import assert from 'node:assert';
 import { readFileSync, writeFileSync } from 'node:fs';

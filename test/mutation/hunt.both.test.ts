@@ -2,6 +2,10 @@
  * Tests that the simulator detects the bugs that the mutation tests inject, and tests `checkBug()`,
  * which verifies the recorded results. A mutant is a copy of the source with one bug injected. A
  * pinned scenario is a scripted sequence of events that triggers a rare bug.
+ *
+ * For each bug, the random seed that detects it is recorded, together with the invariant that it
+ * violates. `checkBug()` runs that seed again, and reports 'moved' if the bug is still detected but
+ * the record is outdated. `reseeded()` gives a scenario another seed.
  */
 
 import type { ExecutionContext } from 'ava';

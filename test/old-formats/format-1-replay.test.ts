@@ -1,6 +1,10 @@
 /**
- * Tests that replaying a log in data format 1 applies exactly the commands that format 1's session
- * deduplication applied. The stored fixtures cannot cover these cases.
+ * Tests that replaying a log in the oldest data format (format 1) applies exactly the commands that
+ * the release that wrote it applied.
+ *
+ * To detect duplicates, each client has a session and numbers its commands. The nodes remember a
+ * limited number of sessions, and a window of recent serial numbers for each. The data directories
+ * in test/releases/stored/ cannot cover these cases.
  */
 import test from 'ava';
 import { type Format1Batch, format1Op } from '../../src/old-formats/format-1-batch.js';

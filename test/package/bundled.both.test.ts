@@ -1,6 +1,7 @@
 /**
  * Tests applications that esbuild has bundled as docs/guide/bundlers.md describes, and that the
- * built library avoids code that other bundlers mishandle.
+ * built library avoids code that other bundlers mishandle. gRPC (@grpc/grpc-js) is an optional
+ * dependency that only a store on etcd needs.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -31,7 +32,7 @@ const files = {
 };
 
 soak(
-  'a state machine works as a second bundle entry point, and the error for a missing one is short',
+  'a custom state machine works as a second bundle entry point, and the error is short if its file is missing',
   async (t) => {
     const cwd = await unpacked(t, files);
     const outdir = join(directoryOf(t), '.output');

@@ -1,4 +1,9 @@
-/** Tests the two documented ways to install balsa, and the size and contents of an installation. */
+/**
+ * Tests the two documented ways to install balsa, and the size and contents of an installation. The
+ * package has an ES module build (.js) and a CommonJS build (.cjs), each split into shared files
+ * called chunks. The code that runs a node is also embedded in them as a string, for applications
+ * that are bundled.
+ */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';

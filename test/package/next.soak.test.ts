@@ -1,5 +1,6 @@
 /**
  * Tests a Next.js application that is built with Turbopack and served from its standalone output.
+ * gRPC is an optional dependency that only a store on etcd needs.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,8 @@
-/** Tests applications that bundle balsa with Nitro, or directly with Rollup, which Nitro uses. */
+/**
+ * Tests applications that bundle balsa with Nitro, or directly with Rollup, which Nitro uses. gRPC
+ * is an optional dependency that only a store on etcd needs, and node-resolve is the Rollup plugin
+ * that finds packages.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';

@@ -1,6 +1,10 @@
 /**
  * Tests the package as users get it: imported, required, bundled, and used under Jest. Tests that
  * have to install something run only in the soak run.
+ *
+ * balsa's worker threads load the `*-bundle` files by path, so a tool that follows only imports may
+ * leave them out. balsa then uses an embedded copy. It talks to its threads through the Comlink
+ * library, which an application may also use.
  */
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
  * Tests the `balsa/queue` entry point in the built package, which shares no file with the main
- * library.
+ * library. Each of the two can be loaded with `import` or `require`. Virtual time is the simulated
+ * clock of `simulate()`.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

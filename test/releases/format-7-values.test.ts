@@ -1,6 +1,8 @@
 /**
- * Tests that the value encodings that data format 8 added (its "new tags") never reach a format 7
- * host, and don't change how format 7 logs are replayed.
+ * Tests compatibility with data format 7, which release 0.7.0 uses. A stored value begins with a
+ * tag that names its encoding, and format 8 added new tags. A value with such a tag must never
+ * reach a shared store's host that still uses format 7, and the new tags must not change how a
+ * format 7 log is replayed.
  */
 import test from 'ava';
 import { codecs } from '../../src/api/codec.js';

@@ -1,6 +1,7 @@
 /**
- * Tests an upgrade or import that is interrupted after each change to a simulated disk, by a kill,
- * a power loss or a full disk. The next start must find the same complete state on all nodes.
+ * Tests upgrading a data directory from an earlier release, and importing a backup into one. Each
+ * is interrupted after every change to a simulated disk, by a killed process, a power loss or a
+ * full disk. The next start must find the same complete state on all nodes.
  */
 import { dirname } from 'node:path';
 import { Prng } from '../../src/base/prng.js';

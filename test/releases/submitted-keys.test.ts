@@ -1,6 +1,7 @@
 /**
- * Tests that the idempotency keys of state machine commands still work if release 0.5.0 has stored
- * them, which it did as sessions.
+ * Tests that the idempotency keys (the `once` option) of custom state machine commands still
+ * prevent duplicates if release 0.5.0 stored them. That release kept them in a different form, as
+ * client sessions.
  */
 import test from 'ava';
 import { createCluster } from '../../src/index.js';

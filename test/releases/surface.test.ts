@@ -1,4 +1,8 @@
-/** Tests that the public names of the package are exactly those listed in `surface.txt`. */
+/**
+ * Tests that the public names of the package are exactly those listed in `surface.txt`. That file
+ * lists every export, method, option, CLI command and flag, so that none is added or removed by
+ * accident.
+ */
 import test from 'ava';
 import { lazy } from '../support/lazy.js';
 import { compareSurface, differenceOf } from './surface.js';

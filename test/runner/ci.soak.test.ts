@@ -2,8 +2,9 @@
  * Tests the CI script, .ci/run, in a repository with empty tests and fake tools that only log their
  * calls.
  *
- * Some jobs are in every CI run. The others are divided into parts, of which the number in .ci/turn
- * selects one. The deep run (`--full`) runs all jobs.
+ * The fixed jobs are in every CI run. The rotating jobs are divided into parts, of which the number
+ * in .ci/turn selects one. `--full` runs all jobs, `--since COMMIT` runs the tests that the changes
+ * since that commit can affect, and `--release` runs the release check.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -123,7 +124,7 @@ test.serial(
 );
 
 test.serial(
-  'an invalid name, commit or .ci/turn, or a job in no part, is rejected immediately',
+  'an unknown job or commit, an invalid .ci/turn, or a job that is in no part is rejected before anything runs',
   async (t) => {
     const { write, run } = repositoryOf(t);
     const refuses = async (words, message) => {
@@ -148,7 +149,7 @@ test.serial(
 );
 
 test.serial(
-  '--since counts both paths of a moved file, as well as untracked and deleted files',
+  '--since treats untracked files, deleted files and both paths of a moved file as changed',
   async (t) => {
     const { cwd, write, git, run } = repositoryOf(t);
     const foldersSince = async (commit) => {

@@ -1,6 +1,11 @@
 /**
- * Tests how CI jobs are selected. The long jobs are divided into parts (.ci/parts.json), and each
- * CI run takes the part that .ci/turn selects, so a job that is in no part would never run.
+ * Tests how CI jobs are selected. The long jobs rotate: they are divided into parts
+ * (.ci/parts.json), and each CI run takes the part that the counter in .ci/turn selects. A job that
+ * is in no part would therefore never run.
+ *
+ * Two of the jobs in every run are `quick`, which installs and builds for the others, and `seeds`,
+ * which runs randomized tests with the seeds that failed before and a few new ones. An interrupted
+ * run can be resumed, and then skips the jobs that have passed.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -66,13 +71,13 @@ test('a job that is named twice runs once, and the quick job runs first', (t) =>
   t.deepEqual(stepsOf(jobs, parts), [['quick'], ['soak:a', 'soak:b'], ['soak:c']]);
 });
 
-test('a job counts as passed only if its last run on the same files succeeded', (t) => {
+test('a resumed run counts a job as passed only if its last run on the same source files succeeded', (t) => {
   const log = 'x passed a b c\ny passed d\nx begun b\ny begun c\nx passed soak:cli';
 
   t.deepEqual([...passedJobs(log, 'x')], ['a', 'c']);
 });
 
-test('the seeds job includes the files that run previously failing seeds or generated programs', (t) => {
+test('the seeds job includes the test files that have previously failing seeds, or that ask for new seeds in every run', (t) => {
   const files = filesOf(testPaths(), { mode: '1' });
   const texts = new Map(
     files.map((file) => [file, readFileSync(join(root, 'test', file), 'utf8')]),

@@ -1,7 +1,14 @@
 /**
- * Tests how the test runner selects files and seeds, where a mistake would silently skip tests.
- * Files are run in groups that share a process. The soak tests are the longer ones that `npm run
- * soak` runs.
+ * Tests how the test runner selects files and random seeds, where a mistake would silently skip
+ * tests.
+ *
+ * The soak tests are the longer ones that `npm run soak` runs. The variable `BALSA_SOAK` selects
+ * them, and `BALSA_ONLY` limits a run to some files. Test files run in groups that share a process,
+ * and the runner generates one file per group that loads them.
+ *
+ * Randomized tests use a few fixed seeds in `npm test`, and many in a full run. Soak and CI runs
+ * add new seeds, which are derived from a checksum of the source. The runner can also report each
+ * file's CPU time, for which it has to guess which file declared a test.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -44,7 +51,7 @@ test('the files of a folder share a process, unless they need a separate one', (
   t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'tidy', 'base', 'docs/reference']);
 });
 
-test('writing the group files for a second command does not overwrite those of the first', (t) => {
+test("two test runs that select different files do not overwrite each other's generated group files", (t) => {
   const [first] = writeGroups({ only: 'raft/quorum' });
   writeGroups({ only: 'raft/reads' });
 
@@ -62,7 +69,7 @@ test('a file whose comment says that it needs a separate process gets one', (t) 
   for (const path of asking) t.is(`${groupOf(path, '1')}.test.ts`, path);
 });
 
-test('a soak run uses the quick seeds, previously failing seeds, and new ones that number a twentieth of the full count', (t) => {
+test('a soak run uses the seeds of npm test, the seeds that failed before, and 5% as many new seeds as a full run has', (t) => {
   const seeds = (depth, turn) =>
     chooseSeeds({ quick: 2, full: 40 }, { depth, turn: () => turn, failed: [77] });
 
@@ -98,11 +105,11 @@ test('the source checksum depends on the code, but not on line endings or unrela
   t.not(sumOf({ 'sub/a.ts': 'b\n' }), sum);
 });
 
-test('a property without an explicit seed generates the same values each time', (t) => {
+test('a fast-check property test without an explicit seed generates the same values each time', (t) => {
   t.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), 20));
 });
 
-test("a test's CPU cost is attributed to the file whose text best matches its title", (t) => {
+test("a test's CPU time is attributed to the file whose text best matches the test's title", (t) => {
   const texts = new Map([
     ['one', 'a node that is NAME comes back with its log'],
     ['other', 'a node that is slow is left behind'],

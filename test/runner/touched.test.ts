@@ -1,6 +1,9 @@
 /**
  * Tests how `.ci/run --since` selects the tests that a changed file can affect. It must never miss
  * one.
+ *
+ * A change in src/NAME selects test/NAME, and the `testedBy` table in touched.js maps paths to
+ * further test folders. A mutant is a known bug that the mutation tests inject into a source file.
  */
 import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -68,7 +71,7 @@ test('a change to the build selects the Next.js and Nitro application tests', (t
   }
 });
 
-test('a change to a file that has a mutant selects the mutation tests and the generated programs', (t) => {
+test('a change to a file that has a mutant selects the mutation tests and the randomized model-based tests', (t) => {
   const models = ['etcd/simulated-seeds.soak', 'generated/embedded.both', 'mutation/mutants'];
   const all = new Map(testPaths().map((path) => [path, '']));
   const mutated = mutants.flatMap(({ edits }) => edits.map(({ file }) => `src/${file}`));

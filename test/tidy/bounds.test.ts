@@ -1,6 +1,8 @@
 /**
- * Tests that every internal limit is either a parameter that randomized tests make tiny, or is
- * listed as fixed in `bounds.ts`, and that the limits that users can reach are documented.
+ * Tests that no internal limit, such as a buffer or batch size, is overlooked. Ordinary tests
+ * rarely reach such limits, so each must either be a parameter that randomized tests set to very
+ * small values, or be listed in `bounds.ts` as a fixed constant. The limits that users can reach
+ * must also be documented.
  */
 
 import { readFileSync } from 'node:fs';
@@ -61,7 +63,7 @@ test('every constant named …Max is listed in bounds.ts, and the list has no ou
   t.deepEqual({ unlisted, outdated }, { unlisted: [], outdated: [] });
 });
 
-test('each parameterized limit has a unique name, and small values below its default', (t) => {
+test('each limit that is a parameter has a unique name, and its small test values are below its default', (t) => {
   const names = [nodeBounds, storageLimits, clientBounds, gatewayLimits].flatMap(Object.keys);
   const notSmall = (defaults, small) =>
     Object.keys(defaults).filter((name) => !small[name]?.every((one) => one < defaults[name]));

@@ -3,6 +3,9 @@
  * may import which, where real clocks, randomness and asynchronous code are allowed, and how files
  * are named and begin. The later tests check the rules themselves on samples. Formatting rules are
  * in biome.json.
+ *
+ * Code gets time from a `Clock` and random numbers from a seeded `Prng`, so that simulations can
+ * reproduce a run. The import table is in tables.ts.
  */
 
 import test from 'ava';
@@ -178,7 +181,7 @@ test('the import rule reports forbidden imports, and distinguishes type-only imp
   t.is(count(rule, `import '../../test/model.js';`, 'src/storage/sample.ts'), 1);
 });
 
-test('no module may import the command line, and raft and the leaf modules may import nothing', (t) => {
+test('the import table lets no module import the CLI, and lets raft, base/errors and base/prng import nothing', (t) => {
   for (const [module, allowed] of Object.entries(importTable)) {
     t.false(allowed.includes('cli'), module);
   }

@@ -1,6 +1,7 @@
 /**
  * Tests the controls of the dashboard's Cluster view in a browser. A double click must act only
- * once, and no control may change the cluster while the timeline shows the past.
+ * once, and no control may change the cluster while the timeline shows the past. The timeline is a
+ * slider that rewinds the view to an earlier moment.
  */
 import type { Locator, Page } from 'playwright-core';
 import { pageOfFile, withBrowser } from './browser.js';

@@ -1,6 +1,7 @@
 /**
  * Tests the dashboard in a browser when it plays back a finished recording.
- * `live-page.soak.test.ts` covers a running cluster.
+ * `live-page.soak.test.ts` covers a running cluster. A recording holds a cluster's events, and the
+ * timeline is the slider that moves through them.
  */
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';

@@ -1,6 +1,7 @@
 /**
  * Tests the dashboard's Store view in a browser, with `balsa dashboard --data-dir` attached to a
- * running application.
+ * running application. The view shows the store's keys, job queues, caches, locks and processes.
+ * `--write` allows data changes, and `--control` also allows injecting faults.
  */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';

@@ -1,6 +1,6 @@
 /**
  * Tests that the store either understands an argument or rejects it, and never treats an
- * unrecognized one as empty. Part of the store suite.
+ * unrecognized one as empty. `../suite.ts` runs these tests on every kind of store.
  */
 import { runInNewContext } from 'node:vm';
 import { impostors, withGetters } from '../../support/odd-objects.js';

@@ -1,6 +1,6 @@
 /**
- * Tests atomic writes, which apply all of their operations in one revision, or none. Part of the
- * store suite.
+ * Tests atomic writes, which apply all of their operations in one revision, or none. `../suite.ts`
+ * runs these tests on every kind of store.
  */
 import type { Atomic, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';

@@ -1,6 +1,8 @@
 /**
  * Tests what all store calls have in common: their options, their outcomes, and what happens when
- * the store closes. Part of the store suite.
+ * the store closes. `../suite.ts` runs these tests on every kind of store.
+ *
+ * After a write fails, `error.settle()` finds out whether it was applied ("done").
  */
 
 import type { CallOptions, Store } from '../../../src/api/store.js';

@@ -1,6 +1,6 @@
 /**
- * Tests writes that depend on the current value: conditions, `cas` and `increment`. Part of the
- * store suite.
+ * Tests writes that depend on the current value: conditions, `cas` and `increment`. `../suite.ts`
+ * runs these tests on every kind of store.
  */
 import type { SetOptions } from '../../../src/api/store.js';
 import { codeOf, type Fact } from './stage.js';

@@ -1,6 +1,6 @@
 /**
- * Tests that the objects that a store passes to callbacks can be destructured. Part of the store
- * suite.
+ * Tests that the objects that a store passes to callbacks can be destructured. `../suite.ts` runs
+ * these tests on every kind of store.
  */
 import { callDestructured, storeCalls } from '../../support/destructuring.js';
 import type { Fact } from './stage.js';

@@ -1,7 +1,7 @@
 /**
  * Tests that every read and condition treats a key as missing once its TTL has passed. Each call is
  * the first to encounter its expired key, so it can't benefit from a deletion that another call has
- * triggered. Part of the store suite.
+ * triggered. `../suite.ts` runs these tests on every kind of store.
  */
 import type { Store } from '../../../src/api/store.js';
 import { sleep } from '../../../src/base/time/clock.js';

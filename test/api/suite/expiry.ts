@@ -1,6 +1,6 @@
 /**
- * Tests reading, renewing, keeping and removing a key's TTL, and also `has` and `deleteMany`. Part
- * of the store suite.
+ * Tests reading, renewing, keeping and removing a key's TTL, and also `has` and `deleteMany`.
+ * `../suite.ts` runs these tests on every kind of store.
  */
 import { codeOf, type Fact, inShort } from './stage.js';
 

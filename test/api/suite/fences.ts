@@ -1,6 +1,6 @@
 /**
  * Tests fenced writes, which require a lock and which the store rejects once that lock is lost.
- * Part of the store suite.
+ * `../suite.ts` runs these tests on every kind of store.
  */
 
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * Tests revisions, the store-wide counter of writes, and reads of past revisions. Part of the store
- * suite.
+ * Tests revisions, the store-wide counter of writes, and reads of past revisions. `../suite.ts`
+ * runs these tests on every kind of store.
  */
 import type { ReadOptions, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, setAll } from './stage.js';

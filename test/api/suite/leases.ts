@@ -1,6 +1,6 @@
 /**
- * Tests leases and TTLs, which delete keys when their owner stops or their time has passed. Part of
- * the store suite.
+ * Tests leases and TTLs, which delete keys when their owner stops or their time has passed.
+ * `../suite.ts` runs these tests on every kind of store.
  */
 import { all, codeOf, type Fact, inShort, until } from './stage.js';
 

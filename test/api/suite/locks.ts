@@ -1,6 +1,6 @@
 /**
  * Tests that locks have one holder at a time, are granted in order, are separate from keys, and
- * leave nothing behind. Part of the store suite.
+ * leave nothing behind. `../suite.ts` runs these tests on every kind of store.
  */
 import { once } from 'node:events';
 import type { Lock, Store } from '../../../src/api/store.js';

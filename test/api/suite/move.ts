@@ -1,6 +1,9 @@
 /**
- * Tests `move`, a step of an atomic write that renames the first keys under a prefix. Part of the
- * store suite.
+ * Tests `move`, a step of an atomic write that renames the first keys under a prefix. `../suite.ts`
+ * runs these tests on every kind of store.
+ *
+ * `hasMore` in the result means that keys remain under the prefix. The file also checks the range
+ * of the `reserveBytes` option.
  */
 import type { Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';

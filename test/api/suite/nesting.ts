@@ -1,7 +1,7 @@
 /**
  * Tests store calls that are made inside the callback of a transaction or of `withLock`, whether
  * awaited or not. balsa recognizes such calls by their stack traces, which it captures only at a
- * limited rate. Part of the store suite.
+ * limited rate. `../suite.ts` runs these tests on every kind of store.
  */
 
 import type { Store } from '../../../src/api/store.js';
@@ -123,7 +123,7 @@ function testConcurrentCalls(fact: Fact): void {
   );
 
   fact(
-    "during a flood of other reads, a nested read or write of the transaction's own key is still detected",
+    'during a flood of other reads, a transaction still detects that its callback uses one of its keys through the store',
     async (t, stage) => {
       const [store, other] = [stage.store, await stage.open()];
       const flood = () => elsewhere(() => times(manyReads, (at) => store.get(`key/${at}`)));

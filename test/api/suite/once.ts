@@ -1,6 +1,9 @@
 /**
  * Tests idempotency keys (the `once` option): a write is applied once, and every retry returns the
- * first result. Part of the store suite.
+ * first result. `../suite.ts` runs these tests on every kind of store.
+ *
+ * The store keeps each result in a hidden idempotency record. The optional `fingerprint` is a value
+ * that identifies the request, and is compared instead of the write's arguments.
  */
 import { onceStart } from '../../../src/protocol/once-keys.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';

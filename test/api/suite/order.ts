@@ -1,6 +1,6 @@
 /**
  * Tests that one client's writes to a key are applied in call order, even if it awaits none of
- * them. Part of the store suite.
+ * them. `../suite.ts` runs these tests on every kind of store.
  */
 import { Prng } from '../../../src/base/prng.js';
 import type { Fact } from './stage.js';

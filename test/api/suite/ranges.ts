@@ -1,6 +1,6 @@
 /**
  * Tests key ranges with every kind of prefix and bound. Ranges are sorted by bytes, and are read at
- * one revision. Part of the store suite.
+ * one revision. `../suite.ts` runs these tests on every kind of store.
  */
 import type { KeyRange, RangeOptions } from '../../../src/api/store.js';
 import { all, codeOf, type Fact } from './stage.js';

@@ -1,6 +1,6 @@
 /**
  * Tests that an application can reuse its arguments as soon as a call returns, and can modify any
- * result. Part of the store suite.
+ * result. `../suite.ts` runs these tests on every kind of store.
  */
 import { all, type Fact } from './stage.js';
 

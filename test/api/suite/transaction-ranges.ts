@@ -1,6 +1,7 @@
 /**
  * Tests range reads in transactions: what they see, and which concurrent changes cause a retry. A
- * "run" is one attempt of a transaction's callback. Part of the store suite.
+ * "run" is one attempt of a transaction's callback. `../suite.ts` runs these tests on every kind of
+ * store.
  */
 
 import type { Store, Transaction } from '../../../src/api/store.js';

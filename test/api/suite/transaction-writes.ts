@@ -1,6 +1,7 @@
 /**
  * Tests increments in transactions, and the combined effect of several writes to one key. A "run"
- * is one attempt of a transaction's callback. Part of the store suite.
+ * is one attempt of a transaction's callback. `../suite.ts` runs these tests on every kind of
+ * store.
  */
 
 import type { Transaction } from '../../../src/api/store.js';

@@ -1,6 +1,6 @@
 /**
- * Tests transactions, whose callbacks read and write as if no other client existed. Part of the
- * store suite.
+ * Tests transactions, whose callbacks read and write as if no other client existed. `../suite.ts`
+ * runs these tests on every kind of store.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';

@@ -1,5 +1,8 @@
 /**
- * Tests that a value is either read back as it was written, or rejected. Part of the store suite.
+ * Tests that a value is either read back as it was written, or rejected. `../suite.ts` runs these
+ * tests on every kind of store.
+ *
+ * `once` is the option for an idempotency key, with which the store also keeps the call's result.
  */
 import { type Fact, until } from './stage.js';
 

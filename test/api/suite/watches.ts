@@ -1,6 +1,6 @@
 /**
  * Tests that watches deliver every change once, in order and in whole revisions, and can be
- * resumed. Part of the store suite.
+ * resumed. `../suite.ts` runs these tests on every kind of store.
  */
 import type { Change, RevisionChanges, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, setAll, until } from './stage.js';

@@ -82,7 +82,7 @@ test('markup characters in labels and captions are escaped', (t) => {
   t.is(escaped('\u0000'), '\ufffd');
 });
 
-test("a benchmark's plot has one row per example, with the median, minimum and maximum of its runs", (t) => {
+test("a benchmark's plot has one row per measured configuration, with the median, minimum and maximum of its runs", (t) => {
   const record = benchmark({
     ...{ name: 'x', question: 'How many?', method: '', examples: {}, tiny: '', options: {} },
     run: async () => ({ speed: 1, lost: undefined }),

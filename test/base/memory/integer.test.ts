@@ -1,4 +1,7 @@
-/** Tests that `asInteger()` preserves the value of its argument. */
+/**
+ * Tests `asInteger()`, a performance aid that changes only how V8 represents a number, and must
+ * never change its value.
+ */
 import test from 'ava';
 import { asInteger } from '../../../src/base/memory/integer.js';
 

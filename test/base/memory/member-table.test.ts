@@ -1,6 +1,8 @@
 /**
  * Tests the member table, which publishes the cluster's membership to all threads through shared
  * memory. Each member has a node id, an actor number and a slot (its position in the table).
+ * Clients read the table to choose a node for each request, and to detect that a majority of the
+ * voters is down.
  */
 import test from 'ava';
 import {

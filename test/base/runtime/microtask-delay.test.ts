@@ -1,4 +1,8 @@
-/** Tests that callers who share a `MicrotaskDelay` never resume before their own queued work. */
+/**
+ * Tests `MicrotaskDelay`, whose `wait()` resolves after a given number of microtasks. Concurrent
+ * callers share one promise to save allocations, but no caller may resume before the microtasks
+ * that it has queued itself have run.
+ */
 import test from 'ava';
 import { MicrotaskDelay } from '../../../src/base/runtime/microtask-delay.js';
 

@@ -1,6 +1,8 @@
 /**
  * Tests closing file descriptors in the background, on the libuv thread pool, and that no
- * descriptor is leaked or closed twice.
+ * descriptor is leaked or closed twice. `closeInBackground()` starts to close a descriptor, and
+ * `backgroundCloses()` waits for all of them. `closeWaitingDescriptors()` closes those that the
+ * pool has not reached yet.
  */
 import { execFile } from 'node:child_process';
 import { closeSync, fstatSync, openSync, statSync } from 'node:fs';

@@ -9,7 +9,7 @@ import test from 'ava';
 import { nodeSystem } from '../../../src/base/system/node-system.js';
 import { directoryOf } from '../../support/directory.js';
 
-test('a watch detects that an ancestor directory of its file was moved', async (t) => {
+test('a file watcher detects that an ancestor directory of its file was moved', async (t) => {
   const disk = join(directoryOf(t), 'disk');
   const file = join(disk, 'folder', 'file');
   mkdirSync(join(disk, 'folder'), { recursive: true });

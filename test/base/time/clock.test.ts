@@ -1,4 +1,7 @@
-/** Tests `systemClock`, which provides the monotonic time and timers, and `sleep()`. */
+/**
+ * Tests `systemClock`, which provides the monotonic time and timers, and `sleep()`. A "pitfall" is
+ * a numbered category of bugs, listed in docs/internals/mutation-tests.md.
+ */
 import { getEventListeners } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';

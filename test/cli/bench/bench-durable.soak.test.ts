@@ -1,6 +1,7 @@
 /**
  * Tests `balsa bench --data-dir`, which measures a cluster on disk and must delete its files
- * afterwards.
+ * afterwards. `bench recovery` writes a long log, and measures how long a node takes to recover
+ * from it.
  */
 import { readdirSync } from 'node:fs';
 import test from 'ava';

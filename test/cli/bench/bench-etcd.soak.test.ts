@@ -1,6 +1,8 @@
 /**
  * Tests `balsa bench etcd`: its results, its messages when etcd is missing or exits, and that it
- * leaves no process or file behind. Some tests run a real etcd if it is installed.
+ * leaves no process or file behind. Some tests run a real etcd if it is installed. The benchmark
+ * compares balsa with an etcd cluster that it starts itself, and sends requests to etcd with the
+ * load generator h2load.
  */
 import { once } from 'node:events';
 import {

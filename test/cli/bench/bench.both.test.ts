@@ -217,7 +217,7 @@ test.serial(
 );
 
 test.serial(
-  'balsa bench changes exits with code 1 if any seed fails, and names the first such seed',
+  'balsa bench changes, which simulates membership changes, exits with code 1 and names the first random seed that failed',
   async (t) => {
     const { run } = Piscina.prototype;
     t.teardown(() => void Object.assign(Piscina.prototype, { run }));

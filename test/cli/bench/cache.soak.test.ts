@@ -1,5 +1,7 @@
 /**
  * Tests `balsa bench cache`. The tests are slow, because the benchmark starts several processes.
+ * The benchmark compares balsa's cache with Redis. `--trace` names a file with a sequence of
+ * requested keys.
  */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
  * Tests the chapter of `balsa report` that repeats the election experiment of the Raft paper and
- * compares the results with Diego Ongaro's.
+ * compares the results with Diego Ongaro's. The experiment crashes the leader in many trials, and
+ * measures the time until a new one is elected, for several ranges of the election timeout.
  */
 import test from 'ava';
 import type { ExperimentContext } from '../../../src/cli/report/chapter.js';
@@ -45,7 +46,7 @@ function uniformRun(downtimes: number[]) {
   return planSeries({ seed: 1, count: 1 }).map((one) => ({ ...one, ...times, ...counts }));
 }
 
-test("the report lists our quantiles next to Ongaro's, and names the ranges that differ", (t) => {
+test("the report lists our quantiles next to Ongaro's, and names the election timeout ranges for which they differ", (t) => {
   // Ten trials that roughly follow his distribution at 12–24 ms.
   const all = uniformRun([19, 22, 25, 27, 29, 35, 40, 45, 50, Number.POSITIVE_INFINITY]);
 

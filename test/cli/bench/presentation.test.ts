@@ -1,6 +1,7 @@
 /**
  * Tests the tables, CSV, plots and notes that `balsa bench` produces for a parameter sweep. A point
- * is one combination of the swept parameters.
+ * is one combination of the swept parameters. Downtime is how long a fault interrupts service. If a
+ * run ends before the cluster recovers, its downtime is only a lower bound.
  */
 import test from 'ava';
 import { aggregateRuns } from '../../../benchmarks/cluster/aggregated-runs.js';
@@ -70,7 +71,7 @@ for (const [values, label, places] of [
   ['n2=1,n3=5 n2=1,n3=40', '--a n3', [5, 40]],
   ['n2=1,n3=5 n2=2,n3=40', '--a', [0, 1]],
 ] as const) {
-  test(`an axis places the values ${values} at ${places}`, (t) => {
+  test(`a plot's axis places the flag values ${values} at the positions ${places}`, (t) => {
     t.like(flagAxis('--a', values.split(' ')), { axis: { label }, places });
   });
 }
@@ -98,7 +99,7 @@ const notes: [Partial<PointOptions>, RegExp][] = [
   [{ fault: 'crash-leader@1s', rate: 100 }, /^Crashes are not announced.*$/],
 ];
 for (const [options, expected] of notes) {
-  test(`a run with ${JSON.stringify(options)} has only the notes that apply`, (t) => {
+  test(`a run with ${JSON.stringify(options)} prints only the explanatory notes that apply to those options`, (t) => {
     t.regex(notesOf(pointOf(options), run).join('\n'), expected);
   });
 }

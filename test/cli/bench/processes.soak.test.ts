@@ -15,7 +15,7 @@ import { checkFigures } from './figures.js';
 const tiny = ['bench', 'processes', ...processes.tiny.split(' ')];
 
 test.serial(
-  "without Redis, its rows read 'not installed' and all other rows have a ratio",
+  "without Redis, the Redis rows read 'not installed', and every other row has a ratio to its reference measurement",
   async (t) => {
     const env = { PATH: directoryOf(t), TMPDIR: directoryOf(t) };
 

@@ -1,5 +1,6 @@
 /**
  * Tests `balsa bench queue`. The tests are slow, because each queue worker is a separate process.
+ * The benchmark compares balsa's job queue with BullMQ.
  */
 import { readdirSync } from 'node:fs';
 import test from 'ava';

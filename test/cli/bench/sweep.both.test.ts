@@ -82,7 +82,7 @@ test.serial(
 );
 
 test.serial(
-  'a parameter sweep runs its points round-robin, and none beats its theoretical bound @slow',
+  'a parameter sweep runs its points round-robin, and the measured latency is not below the theoretical minimum @slow',
   async (t) => {
     const [csv, html] = [fileWith(t, 'a.csv', ''), fileWith(t, 'a.html', '')];
 
@@ -105,7 +105,7 @@ test.serial(
   },
 );
 
-test('high jitter, or large values on a slow link, pass validation on real threads as they did in 0.6.0', (t) => {
+test('high jitter, and large values on a slow link, are accepted for a run on real threads', (t) => {
   const jitter = pointOf({ delayMs: 40, jitterMs: 32 });
   const largeValues = pointOf({ bytesPerSecond: 1e6, valueBytes: 32_768, keys: 100 });
 
@@ -114,21 +114,25 @@ test('high jitter, or large values on a slow link, pass validation on real threa
   t.is(requestTimeoutOf(largeValues), 5_000);
 });
 
-soak('heal keeps the network delay, and a run with a permanent crash is verified', async (t) => {
-  const fault = '--fault isolate-n3@0s,heal@0.1s,crash-leader@0.4s --election-timeout-ms 500';
+soak(
+  'healing a partition does not remove --delay-ms, and the data is verified even if the leader stays crashed',
+  async (t) => {
+    const fault = '--fault isolate-n3@0s,heal@0.1s,crash-leader@0.4s --election-timeout-ms 500';
 
-  const { timeline, verified } = await reportOf(`--delay-ms 5 --rate 100 --seconds 1 ${fault}`);
+    const { timeline, verified } = await reportOf(`--delay-ms 5 --rate 100 --seconds 1 ${fault}`);
 
-  const [, , crash, election] = timeline.events;
-  t.like(timeline.events, [{ name: 'isolate-n3' }, { name: 'heal' }, { name: 'crash-leader' }]);
-  t.true(election.atMs - crash.atMs > 250);
-  t.is(
-    timeline.steps.reduce((sum, { due }) => sum + due, 0),
-    100,
-  );
-  for (const { latencyMicros } of timeline.steps.slice(0, 10)) t.false(latencyMicros?.p50 < 10_000);
-  t.like(verified, { lost: 0, digestsEqual: true });
-});
+    const [, , crash, election] = timeline.events;
+    t.like(timeline.events, [{ name: 'isolate-n3' }, { name: 'heal' }, { name: 'crash-leader' }]);
+    t.true(election.atMs - crash.atMs > 250);
+    t.is(
+      timeline.steps.reduce((sum, { due }) => sum + due, 0),
+      100,
+    );
+    for (const { latencyMicros } of timeline.steps.slice(0, 10))
+      t.false(latencyMicros?.p50 < 10_000);
+    t.like(verified, { lost: 0, digestsEqual: true });
+  },
+);
 
 soak(
   'the flags that the error suggests for a slow network make a run with a distant leader succeed',
@@ -286,14 +290,17 @@ for (const flags of ['--delay-ms 5', '--delay-ms 5 --fault isolate-n3@0s']) {
   );
 }
 
-soak('the JSON for a single point reports that Ctrl-C interrupted its runs', async (t) => {
-  const running = start(wordsOf('--runs 20'));
-  await lineWith(running, 'run 2 of', 'stderr');
+soak(
+  'if Ctrl-C interrupts the repeated runs of a single point, the JSON output is marked as incomplete',
+  async (t) => {
+    const running = start(wordsOf('--runs 20'));
+    await lineWith(running, 'run 2 of', 'stderr');
 
-  running.process.kill('SIGINT');
+    running.process.kill('SIGINT');
 
-  t.like(JSON.parse((await running.ended).stdout), { isComplete: false });
-});
+    t.like(JSON.parse((await running.ended).stdout), { isComplete: false });
+  },
+);
 
 soak('the thread that injects a link fault is started before the measurement begins', async (t) => {
   let phase = '';

@@ -1,6 +1,7 @@
 /**
  * Tests `balsa bench --virtual-time`, which runs the benchmark in a deterministic simulation. The
- * results are exact, so the tests compare them with theoretical values.
+ * results are exact, so the tests compare them with theoretical values. `--workload` names a module
+ * that makes the calls, and a sweep is a run in which flags have lists of values.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -165,7 +166,7 @@ test.serial('a latency of several minutes is reported in full @slow', async (t) 
 });
 
 test.serial(
-  'reads do not hide downtime, and a note warns when infrequent writes might @slow',
+  'frequent reads do not hide the downtime after a leader crash, and a note warns that rare writes may understate it @slow',
   async (t) => {
     const flags = '--virtual-time --json --seed 1 --keys 10 --delay-ms 5 --fault crash-leader@0.1s';
     const run = async (more: string) =>
@@ -198,7 +199,7 @@ const hopeless: Record<string, RegExp> = {
 };
 
 test.serial(
-  'a configuration that cannot work is rejected with advice that works @slow',
+  'a configuration that cannot work is rejected, and the run succeeds with the flags that the error suggests @slow',
   async (t) => {
     for (const [flags, says] of Object.entries(hopeless)) {
       const ended = await balsaHere(wordsOf(flags));
@@ -214,22 +215,25 @@ test.serial(
   },
 );
 
-test.serial('a sweep measures its valid combinations, and names the others @slow', async (t) => {
-  const words = wordsOf('--delay-ms 5,100 --election-timeout-ms 50,300 --heartbeat-ms 20');
+test.serial(
+  'a sweep measures its valid combinations of flags, and lists the invalid ones as skipped @slow',
+  async (t) => {
+    const words = wordsOf('--delay-ms 5,100 --election-timeout-ms 50,300 --heartbeat-ms 20');
 
-  const json = await balsaHere(words);
-  const text = await balsaHere(words.filter((word) => word !== '--json'));
+    const json = await balsaHere(words);
+    const text = await balsaHere(words.filter((word) => word !== '--json'));
 
-  t.is(json.exitCode, 0);
-  const { points, skippedPoints: skipped } = JSON.parse(json.stdout);
-  const labelOf = ({ config }) => `${config.electionTimeoutMs}/${config.delayMs}`;
-  t.deepEqual(points.map(labelOf), ['50/5', '300/5', '300/100']);
-  t.deepEqual(skipped.map(labelOf), ['50/100']);
-  t.regex(skipped[0].reason, /election timeout of \S+ ms is too short/);
-  for (const output of [json.stderr, text.stdout]) {
-    t.regex(output, /^ *Skipped election-timeout-ms 50, delay-ms 100: An election timeout/m);
-  }
-});
+    t.is(json.exitCode, 0);
+    const { points, skippedPoints: skipped } = JSON.parse(json.stdout);
+    const labelOf = ({ config }) => `${config.electionTimeoutMs}/${config.delayMs}`;
+    t.deepEqual(points.map(labelOf), ['50/5', '300/5', '300/100']);
+    t.deepEqual(skipped.map(labelOf), ['50/100']);
+    t.regex(skipped[0].reason, /election timeout of \S+ ms is too short/);
+    for (const output of [json.stderr, text.stdout]) {
+      t.regex(output, /^ *Skipped election-timeout-ms 50, delay-ms 100: An election timeout/m);
+    }
+  },
+);
 
 test.serial('flags for real threads and disks are rejected in virtual time', async (t) => {
   for (const flags of ['--threads 1', '--sync-policy none']) {

@@ -1,6 +1,7 @@
 /**
  * Tests the command lines of `balsa-chistributed` and `balsa chi`, which emulate chistributed, a
- * teaching tool that runs scripts against a distributed key-value store.
+ * teaching tool that runs scripts against a distributed key-value store. A script starts and fails
+ * nodes, and reads and writes keys. A configuration file lists the names of the nodes.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
@@ -208,7 +209,7 @@ test('package.json declares both balsa and balsa-chistributed, and both files ex
 });
 
 soak(
-  'balsa chi prefers the configuration next to the script to that of the directory',
+  "balsa chi prefers NAME.conf next to a script to the directory's chistributed.conf",
   async (t) => {
     await using folder = await temporaryFolder();
     const { path: cwd } = folder;
@@ -280,26 +281,29 @@ soak('messages that a failed node misses are held, shown, and delivered on reque
   }
 });
 
-soak('a manually sent message reaches a node, and an unreadable one is reported', async (t) => {
-  const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
-  const log = { lastLogIndex: 90, lastLogTerm: 39 };
-  const lines = [
-    ...['start -n a', 'start -n b', 'leader --wait'],
-    `send_msg ${JSON.stringify({ ...vote, ...log, term: 'x' })}`,
-    `send_msg ${JSON.stringify({ type: 'no such type', destination: 'b' })}`,
-    `send_msg ${JSON.stringify({ ...vote, ...log })}`,
-    ...['wait -t 0.5', 'set -n a -k x -v 1 --wait', 'leader', 'quit', ''],
-  ];
+soak(
+  'a message that is sent with send_msg reaches its node, and an invalid one is ignored with a warning',
+  async (t) => {
+    const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
+    const log = { lastLogIndex: 90, lastLogTerm: 39 };
+    const lines = [
+      ...['start -n a', 'start -n b', 'leader --wait'],
+      `send_msg ${JSON.stringify({ ...vote, ...log, term: 'x' })}`,
+      `send_msg ${JSON.stringify({ type: 'no such type', destination: 'b' })}`,
+      `send_msg ${JSON.stringify({ ...vote, ...log })}`,
+      ...['wait -t 0.5', 'set -n a -k x -v 1 --wait', 'leader', 'quit', ''],
+    ];
 
-  const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
+    const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
 
-  t.is(
-    stderr,
-    'WARNING: b ignored this invalid requestVote message: term is "x"; expected a non-negative integer\n',
-  );
-  const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
-  t.true(Number(term) > 40, stdout);
-});
+    t.is(
+      stderr,
+      'WARNING: b ignored this invalid requestVote message: term is "x"; expected a non-negative integer\n',
+    );
+    const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
+    t.true(Number(term) > 40, stdout);
+  },
+);
 
 soak('Ctrl-C stops a waiting run with a one-line message and status 130', async (t) => {
   const running = start(['chi', '-c', 'nodes=a', '-v']);

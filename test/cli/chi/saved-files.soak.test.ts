@@ -1,6 +1,9 @@
 /**
  * Tests that chistributed scripts (NAME.chi) are read in the encodings that editors produce, and
  * that a typo in a script or its expected output (NAME.expected) is reported instead of passing.
+ * chistributed is a teaching tool for distributed systems that balsa emulates. A batch is a run of
+ * `balsa chi batch`, which runs all scripts in a directory. The last test checks the encoding of an
+ * options file for `balsa migrate`.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

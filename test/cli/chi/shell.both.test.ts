@@ -1,4 +1,7 @@
-/** Tests the interactive shell of `balsa chi`. The `script` program provides a pseudoterminal. */
+/**
+ * Tests the interactive shell of `balsa chi`, in which a user types commands that start nodes and
+ * read and write keys. The Unix program `script` provides a pseudoterminal.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
@@ -99,7 +102,7 @@ soak('a response appears in color above the input being typed', async (t) => {
 });
 
 soak(
-  'input started during a command continues with the cursor at the end of the line',
+  'text that is typed while a command runs appears at the next prompt, with the cursor at its end',
   async (t) => {
     const person = new Person('-c nodes=a');
     await person.sees(prompt);

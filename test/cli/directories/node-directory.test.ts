@@ -1,7 +1,7 @@
 /**
- * Tests `openNodeDirectory()`, which gives each chistributed node process a temporary data
- * directory. The broker is the chistributed process that starts the nodes and routes their
- * messages.
+ * Tests `openNodeDirectory()`, which gives a node a temporary data directory when it runs under
+ * chistributed, a teaching tool for distributed systems. There, each node is a process, and a
+ * broker process starts the nodes and routes their messages.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,8 @@
 /**
  * Tests `balsa member recover`, which forms a new cluster from the surviving nodes after a majority
- * was lost. `members-power.both.test.ts` tests power failures during the recovery.
+ * was lost. `members-power.both.test.ts` tests power failures during the recovery. Voters are the
+ * nodes that count toward a majority, while a learner only receives the log. Each node records the
+ * cluster's members in its members.json.
  */
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

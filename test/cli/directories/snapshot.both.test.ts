@@ -1,4 +1,8 @@
-/** Tests `balsa snapshot export` and `balsa snapshot import`, mostly on closed data directories. */
+/**
+ * Tests `balsa snapshot export` and `balsa snapshot import`, mostly on closed data directories.
+ * `--allow-stale` accepts a backup that may lack the latest writes. The CLI reaches a running
+ * cluster through a socket in its data directory.
+ */
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
@@ -210,37 +214,40 @@ soak(
   },
 );
 
-soak("no command bootstraps an empty cluster next to or inside a node's directory", async (t) => {
-  const directory = directoryOf(t);
-  const [disks, links, file] = ['disks', 'links', 'backup'].map((name) => join(directory, name));
-  const node = join(disks, 'first');
-  const run = (verb: string, dataDir: string, ...flags: string[]) =>
-    balsaHere(['snapshot', verb, file, '--data-dir', dataDir, ...flags]);
-  {
-    await using cluster = await createCluster({ nodes: ['a'], threads: 0, dataDir: { a: node } });
-    await cluster.set('k', 'v');
-    await until(() => existsSync(join(node, '.sockets')));
+soak(
+  'no command creates an empty cluster next to or inside the directory of an existing node',
+  async (t) => {
+    const directory = directoryOf(t);
+    const [disks, links, file] = ['disks', 'links', 'backup'].map((name) => join(directory, name));
+    const node = join(disks, 'first');
+    const run = (verb: string, dataDir: string, ...flags: string[]) =>
+      balsaHere(['snapshot', verb, file, '--data-dir', dataDir, ...flags]);
+    {
+      await using cluster = await createCluster({ nodes: ['a'], threads: 0, dataDir: { a: node } });
+      await cluster.set('k', 'v');
+      await until(() => existsSync(join(node, '.sockets')));
+      t.like(await run('export', node), { exitCode: 0, stderr: '' });
+    }
+    const before = readdirSync(disks, { recursive: true });
+    mkdirSync(links);
+    symlinkSync(node, join(links, 'a'));
+
+    for (const flags of [['export'], ['import'], ['import', '--replace']]) {
+      t.like(await run(flags[0], disks, ...flags.slice(1)), { exitCode: 2 });
+    }
+    for (const dataDir of [disks, node]) {
+      t.like(await balsaHere(['migrate', '--from', file, '--to', dataDir]), { exitCode: 2 });
+    }
+    t.like(await run('import', node), { exitCode: 2 });
     t.like(await run('export', node), { exitCode: 0, stderr: '' });
-  }
-  const before = readdirSync(disks, { recursive: true });
-  mkdirSync(links);
-  symlinkSync(node, join(links, 'a'));
 
-  for (const flags of [['export'], ['import'], ['import', '--replace']]) {
-    t.like(await run(flags[0], disks, ...flags.slice(1)), { exitCode: 2 });
-  }
-  for (const dataDir of [disks, node]) {
-    t.like(await balsaHere(['migrate', '--from', file, '--to', dataDir]), { exitCode: 2 });
-  }
-  t.like(await run('import', node), { exitCode: 2 });
-  t.like(await run('export', node), { exitCode: 0, stderr: '' });
-
-  t.deepEqual(readdirSync(disks, { recursive: true }), before);
-  t.like(await run('import', links), { exitCode: 2 });
-  t.like(await run('export', links), { exitCode: 0, stderr: '' });
-  await using restored = await createCluster({ size: 1, threads: 0, restoreFrom: file });
-  t.is(await restored.get('k'), 'v');
-});
+    t.deepEqual(readdirSync(disks, { recursive: true }), before);
+    t.like(await run('import', links), { exitCode: 2 });
+    t.like(await run('export', links), { exitCode: 0, stderr: '' });
+    await using restored = await createCluster({ size: 1, threads: 0, restoreFrom: file });
+    t.is(await restored.get('k'), 'v');
+  },
+);
 
 test.serial("exportSnapshot() does not overwrite a node's files or a FIFO @slow", async (t) => {
   const dataDir = directoryOf(t);

@@ -1,6 +1,8 @@
 /**
  * Tests `copyStore()`, the core of `balsa migrate`: the copy is complete, can be resumed after an
- * interruption, and writes only the keys that differ.
+ * interruption, and writes only the keys that differ. Idempotency records are the stored results of
+ * calls with the `once` option. A digest is a hash of a store's contents, with which the copy is
+ * verified.
  */
 
 import { Prng } from '../../../src/base/prng.js';

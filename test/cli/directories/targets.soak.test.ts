@@ -2,6 +2,9 @@
  * Tests the read-only CLI commands, run as a non-root user, on every kind of data directory: in
  * use, closed, read-only or owned by another user. On a directory that it cannot write, a command
  * works on a temporary copy.
+ *
+ * The later tests check that a long-running command (`dashboard`, `migrate` or `watch`) lets an
+ * application start on the directory, and then sees its writes.
  */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,7 +1,7 @@
 /**
  * Tests `balsa chaos`, which injects faults into a real cluster, records the history of its
  * clients' operations, and checks it for linearizability. As in Jepsen, a nemesis is a source of
- * faults.
+ * faults. `--record` saves every node's inputs to a log, which `balsa sim playback` replays.
  */
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

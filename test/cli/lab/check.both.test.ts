@@ -1,6 +1,10 @@
 /**
  * Tests `balsa check`, which checks recorded histories of operations for linearizability. It exits
  * with 0 if they are linearizable, 1 for a violation, 2 for bad input, and 3 if it cannot decide.
+ *
+ * A history that is not linearizable is reported as "illegal". `--html` draws a history, together
+ * with the faults that are listed in HISTORY.faults. The command also reads the histories of
+ * Jepsen, whose own checker is Knossos.
  */
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -144,7 +148,7 @@ soak(
   },
 );
 
-test('a bad line in the faults file is reported, hides no other fault, and changes no verdict', async (t) => {
+test('an invalid line in the .faults file is reported and skipped, while the other faults are drawn and the check still passes', async (t) => {
   await withFiles([good, ''], async ([file = '', page = '']) => {
     for (const faults of [
       '[{',
@@ -190,7 +194,7 @@ test('--initial sets the initial value of every key', async (t) => {
   });
 });
 
-test('a Jepsen history gets a hint about Knossos only if its nil reads make it illegal', async (t) => {
+test('if a Jepsen history is illegal only because of reads that returned nil, a hint explains how Knossos treats them', async (t) => {
   const rows = (...reads: string[]): string =>
     ['0 :invoke :write 1\n0 :ok :write 1']
       .concat(reads.map((read) => `0 :invoke :read nil\n0 :ok :read ${read}`))

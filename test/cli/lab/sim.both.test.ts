@@ -1,6 +1,7 @@
 /**
  * Tests `balsa sim`, which runs deterministic simulations of a cluster, one per random seed, and
- * its subcommands `replay` and `shrink`.
+ * its subcommands `replay` and `shrink`. A seed determines a scenario of faults and calls. `replay`
+ * runs one seed again, and `shrink` reduces a failing scenario to a smaller one that still fails.
  */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,7 @@
 /**
  * Tests `balsa top`, the terminal view of a cluster: what it displays, and its hotkeys for
- * injecting faults and changing the members. It is attached when it shows an application's cluster.
+ * injecting faults and changing the members. `top` is "attached" when it shows an application's
+ * cluster instead of starting one itself. `Screen` is the class that controls the terminal.
  */
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
@@ -90,7 +91,7 @@ function keyboardOf(view: TopView, { isAttached = false, finished = Promise.reso
   return { type, confirmation: hotkeys.confirmation };
 }
 
-test('when attached, a fault must be confirmed with y, while healing needs no confirmation', async (t) => {
+test('when top is attached, a fault must be confirmed with the y key, while healing needs no confirmation', async (t) => {
   const { type, confirmation } = keyboardOf(viewOf(recording), { isAttached: true });
 
   t.deepEqual(await type('h'), [{ order: 'heal' }]);
@@ -100,7 +101,7 @@ test('when attached, a fault must be confirmed with y, while healing needs no co
   t.deepEqual(await type('ssyy', 400), [{ order: 'pause', node: 'n1' }]);
 });
 
-test("y does not confirm a fault if the leader or the fault's consequence changed after the prompt", async (t) => {
+test("pressing y does not confirm a fault if the leader or the fault's consequence changed after the prompt", async (t) => {
   const view = viewOf([node('n1', { role: 'leader' }), node('n2', {}), node('n3', {})]);
   const { type, confirmation } = keyboardOf(view, { isAttached: true });
 
@@ -126,7 +127,7 @@ test('a key that is held down acts once, and again after it is released', async 
   t.deepEqual(await type('--n11\r\r', 30), [{ order: 'remove', node: 'n11' }]);
 });
 
-test('while a node is being added, + does nothing, and other keys still work', async (t) => {
+test('while a node is being added, the + key does not add another one, and other keys still work', async (t) => {
   const { type } = keyboardOf(viewOf(recording), { finished: new Promise(() => {}) });
 
   t.deepEqual(await type('++hh'), [{ order: 'add' }, { order: 'heal' }, { order: 'heal' }]);
@@ -190,7 +191,7 @@ test('terminal escape sequences in text from the cluster are neutralized', (t) =
   t.notRegex(text, /\p{Cc}/u);
 });
 
-test('k and p crash and isolate the leader, and a digit crashes or restarts that node', (t) => {
+test('the k key crashes the leader, the p key isolates it, and a digit crashes or restarts the node in that row', (t) => {
   const { scene } = viewOf(recording);
 
   t.deepEqual(orderOf('k', scene), { order: 'crash', node: 'n1' });
@@ -201,7 +202,7 @@ test('k and p crash and isolate the leader, and a digit crashes or restarts that
   t.is(orderOf('k', viewOf([node('n1', {})]).scene), undefined);
 });
 
-test('balsa top shows a learner, then both sides of the joint phase, then the new nodes', (t) => {
+test('while a node is replaced, top shows the new node as a learner, then the old and new voters, then only the new members', (t) => {
   const linesAt = (at: number): string[] =>
     viewOf(replacement().filter((event) => event.at <= at)).lines(
       { columns: 78, rows: 24 },
@@ -239,7 +240,7 @@ test('a long name with an escape character keeps the table columns aligned', (t)
   t.notRegex(lines.join(' '), /\p{Cc}/u);
 });
 
-test('+ and e add a voter and a learner, and a digit refers to the current row of the table', (t) => {
+test('the + key adds a voter, the e key adds a learner, and a digit selects the node that is currently in that row', (t) => {
   const { scene } = viewOf(replacement());
 
   t.deepEqual(orderOf('+', scene), { order: 'add' });

@@ -1,7 +1,8 @@
 /**
  * Tests `balsa dashboard` and `balsa top` when attached to the cluster of a running application.
  * The dashboard is read-only by default. `--write` allows data changes, and `--control` also allows
- * faults and membership changes. An order is a command that the page sends to its server.
+ * faults and membership changes. An order is a command that the page sends to its server. On a
+ * closed directory, the dashboard runs the cluster itself until an application starts.
  */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
@@ -288,7 +289,7 @@ soak(
 );
 
 soak(
-  "when the dashboard process is killed, the cluster heals its faults and keeps the application's own",
+  "when the dashboard process is killed, the faults that it injected are healed, while the application's faults remain",
   async (t) => {
     const { cluster, dataDir } = await runningCluster(t, { size: 5 });
     const own = cluster.link({ delayMs: 1 });
@@ -318,7 +319,7 @@ soak(
 );
 
 soak(
-  "closing the browser tab heals the dashboard's faults and keeps the application's own",
+  "closing the browser tab heals the faults that the dashboard injected, while the application's faults remain",
   async (t) => {
     const { cluster, dataDir } = await runningCluster(t, { size: 5 });
     const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);

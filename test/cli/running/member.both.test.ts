@@ -1,6 +1,7 @@
 /**
  * Tests `balsa member`, which lists and changes the members of a running or closed cluster. An
- * operator is the CLI's connection to a running application.
+ * operator is the CLI's connection to a running application. Voters count toward a majority, while
+ * a learner only receives the log.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -133,7 +134,7 @@ soak('the members of a program whose thread is blocked can be listed', async (t)
 });
 
 soak(
-  'a change continues when its operator disconnects, and a second change is rejected',
+  'a membership change continues after its operator disconnects, and a second change is rejected meanwhile',
   async (t) => {
     const { dataDir, cluster } = await runningCluster(t, { size: 1 });
     const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
@@ -157,7 +158,7 @@ soak(
 );
 
 soak(
-  "a disconnecting operator's paused nodes are resumed, even if one of them was removed",
+  'when an operator disconnects, the nodes that it paused are resumed, even if one of them was removed',
   async (t) => {
     const { dataDir, cluster } = await runningCluster(t, { size: 1 });
     for (const name of ['a', 'b']) await cluster.addNode(name, { learner: true });
@@ -212,7 +213,7 @@ soak('the members of a closed directory are changed and listed', async (t) => {
   t.like(await statusOf(['--data-dir', dataDir, ...patient]), { exitCode: 0, state: 'running' });
 });
 
-soak('status shows learners, and counts the majority among the voters', async (t) => {
+soak('balsa status lists learners, but counts only voters toward the majority', async (t) => {
   const { dataDir, cluster } = await runningCluster(t, { size: 1 });
   const words = ['--data-dir', dataDir, ...patient];
   for (const name of ['a', 'b']) await cluster.addNode(name, { learner: true });

@@ -1,4 +1,7 @@
-/** Tests `balsa status`, which reports the health of a running or closed data directory. */
+/**
+ * Tests `balsa status`, which reports the health of a running or closed data directory. The command
+ * reaches a running cluster through a socket in the directory.
+ */
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRaftError } from '../../../src/base/errors.js';

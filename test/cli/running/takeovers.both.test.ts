@@ -1,6 +1,7 @@
 /**
  * Tests how `balsa status` and the dashboard report host failovers (takeovers), in which another
- * process takes over a store. Each has a downtime and a cause, either `crash` or `deployment`.
+ * process takes over a store. Each has a downtime and a cause, either `crash` or `deployment`. A
+ * deployment is an orderly exit of the previous process.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,10 @@
 /**
  * Tests `balsa get`, `set`, `delete`, `keys` and `watch` on a closed data directory, where the
  * command has to start the nodes itself, without the application's options or state machines.
+ *
+ * The command replays the log, so it must use the limits and the codec (value encoding) that the
+ * directory records. The later tests cover directories of earlier releases, and commands that are
+ * run as root.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
@@ -48,15 +52,18 @@ test.serial('a directory without a store is rejected, and nothing is created', a
   t.deepEqual(readdirSync(empty), []);
 });
 
-soak("a single node's directory is rejected, and a lost node is tolerated", async (t) => {
-  const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
-  rmSync(join(place.dataDir, 'n1'), { recursive: true });
+soak(
+  "get rejects the path of a single node's directory, but works on a cluster that has lost one node's directory",
+  async (t) => {
+    const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
+    rmSync(join(place.dataDir, 'n1'), { recursive: true });
 
-  const ofNode = await placeAt(join(place.dataDir, 'n2')).run('get', 'a');
+    const ofNode = await placeAt(join(place.dataDir, 'n2')).run('get', 'a');
 
-  t.regex(ofNode.stderr, /is the directory of a single node/);
-  t.like(await balsa(place.words('get', 'a')), { exitCode: 0, stdout: '1\n' });
-});
+    t.regex(ofNode.stderr, /is the directory of a single node/);
+    t.like(await balsa(place.words('get', 'a')), { exitCode: 0, stdout: '1\n' });
+  },
+);
 
 soak(
   "CLI writes made without a custom state machine's module do not lose that state machine's state",
@@ -83,7 +90,7 @@ for (const [what, command] of [
   ['long results', 500_000],
 ]) {
   soak(
-    `without the custom state machine, the CLI replays the same keys from a log that includes its ${what}`,
+    `without the custom state machine, get returns the right value from a log whose commands caused ${what}`,
     async (t) => {
       const write = async (cluster) => {
         const submit = (_, at) =>
@@ -118,7 +125,7 @@ soak(
 );
 
 soak(
-  "the CLI replays the log with the application's outstandingMax, so no session write is dropped",
+  "the CLI replays the log with the application's outstandingMax, so a write with an old serial number is not dropped",
   async (t) => {
     const place = await closedPlace(
       t,
@@ -136,31 +143,34 @@ soak(
 );
 
 for (const name of ['015d181-killed', '8a61e6b-json']) {
-  soak(`only --upgrade changes the directory of an earlier release (${name})`, async (t) => {
-    const { dataDir, expected } = unpack(t, name);
-    const [[key, value]] = Object.entries(expected) as [[string, unknown]];
-    const place = placeAt(dataDir);
-    const codec = ['--codec', name.endsWith('json') ? 'json' : 'balsa'];
-    const before = bytesIn(dataDir);
+  soak(
+    `a directory of an earlier release is left unchanged unless --upgrade is given (${name})`,
+    async (t) => {
+      const { dataDir, expected } = unpack(t, name);
+      const [[key, value]] = Object.entries(expected) as [[string, unknown]];
+      const place = placeAt(dataDir);
+      const codec = ['--codec', name.endsWith('json') ? 'json' : 'balsa'];
+      const before = bytesIn(dataDir);
 
-    const got = await place.run('get', key);
-    const count = await place.run('keys', '--count');
-    const refused = await place.run('set', 'new', '1', ...codec);
-    const watching = start(place.words('watch'));
-    await lineWith(watching, 'Waiting for an application', 'stderr');
-    watching.process.kill('SIGINT');
+      const got = await place.run('get', key);
+      const count = await place.run('keys', '--count');
+      const refused = await place.run('set', 'new', '1', ...codec);
+      const watching = start(place.words('watch'));
+      await lineWith(watching, 'Waiting for an application', 'stderr');
+      watching.process.kill('SIGINT');
 
-    t.deepEqual(JSON.parse(got.stdout), value);
-    t.is(Number(count.stdout), Object.keys(expected).length);
-    t.is(refused.exitCode, 2);
-    t.regex(refused.stderr, /earlier version.*--upgrade/);
-    t.is((await watching.ended).exitCode, 130);
-    t.deepEqual(bytesIn(dataDir), before);
-    const patient = start(place.words('watch', '--limit', '1'));
-    await lineWith(patient, 'Waiting for an application', 'stderr');
-    t.is((await place.run('set', 'new', '1', '--upgrade', ...codec)).exitCode, 0);
-    t.like(JSON.parse((await patient.ended).stdout), { key: 'new', value: 1 });
-  });
+      t.deepEqual(JSON.parse(got.stdout), value);
+      t.is(Number(count.stdout), Object.keys(expected).length);
+      t.is(refused.exitCode, 2);
+      t.regex(refused.stderr, /earlier version.*--upgrade/);
+      t.is((await watching.ended).exitCode, 130);
+      t.deepEqual(bytesIn(dataDir), before);
+      const patient = start(place.words('watch', '--limit', '1'));
+      await lineWith(patient, 'Waiting for an application', 'stderr');
+      t.is((await place.run('set', 'new', '1', '--upgrade', ...codec)).exitCode, 0);
+      t.like(JSON.parse((await patient.ended).stdout), { key: 'new', value: 1 });
+    },
+  );
 }
 
 soak('set requires --codec on a directory that does not record its codec', async (t) => {

@@ -1,5 +1,6 @@
 /**
  * Tests how `balsa set` and `balsa delete` protect TTLs and the internal keys of queues and caches.
+ * It also covers two edge cases of key arguments.
  */
 import { Readable } from 'node:stream';
 import test from 'ava';
@@ -53,17 +54,20 @@ test.serial('internal keys change only with --allow-internal, even in a range @s
   t.like(await place.run('delete', '--prefix', 'b'), { exitCode: 0, stdout: '0\n' });
 });
 
-test.serial('a range whose bound is a key of the maximum length is deleted @slow', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  const longest = 'k'.repeat(1_024);
-  await cluster.set(longest, 1);
+test.serial(
+  'balsa delete accepts a range whose bound is a key of the maximum length @slow',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const longest = 'k'.repeat(1_024);
+    await cluster.set(longest, 1);
 
-  t.like(await place.run('delete', '--lte', longest), { exitCode: 0, stdout: '1\n' });
-});
+    t.like(await place.run('delete', '--lte', longest), { exitCode: 0, stdout: '1\n' });
+  },
+);
 
 test.serial(
-  'a * in a key that matches nothing prints a hint that it is not a wildcard @slow',
+  'if an argument with a * matches no key, a hint explains that * is not a wildcard @slow',
   async (t) => {
     const place = newPlace(t);
     await using cluster = await place.open();

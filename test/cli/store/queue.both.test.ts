@@ -1,4 +1,8 @@
-/** Tests `balsa queue` on a running cluster, a closed directory, a shared store and etcd. */
+/**
+ * Tests `balsa queue`, which lists and changes job queues, on a running cluster, a closed
+ * directory, a shared store and etcd. The command must work with each codec, which is the encoding
+ * of the store's values.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -268,7 +272,7 @@ test('a bulk change that fails or is aborted reports how many jobs it changed, a
   }
 });
 
-test('an age is printed in the largest unit in which it is at least 2', (t) => {
+test("a job's age is printed in the largest time unit that gives a number of at least 2", (t) => {
   const ages = [1_999, 2_000, 119_999, 120_000, 7_200_000, 172_800_000].map(ageText);
 
   t.deepEqual(ages, ['1999 ms', '2 s', '119 s', '2 min', '2 h', '2 d']);
@@ -340,7 +344,7 @@ soak('list counts retained completed jobs, and --all-completed removes only thos
 });
 
 soak(
-  'pages list each job once, and --all-failed terminates even if the jobs fail again',
+  'paging with --after lists each job once, and retry --all-failed finishes even if the jobs fail again',
   async (t) => {
     const place = newPlace(t);
     await using cluster = await place.open();

@@ -1,4 +1,7 @@
-/** Tests `balsa get`, `set`, `delete`, `keys` and `watch` while an application runs the cluster. */
+/**
+ * Tests `balsa get`, `set`, `delete`, `keys` and `watch` while an application runs the cluster. Two
+ * tests cover `balsa status` on a full store, and `balsa migrate` under load.
+ */
 import { join } from 'node:path';
 import { warnIfOutcomeUnknown } from '../../../src/cli/commands/store/write-outcome.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
@@ -151,19 +154,25 @@ for (const [codec, value, json] of [
   ['json', { a: 1 }, '{"a":1}'],
   ['bytes', Buffer.from('{"a":1}\n'), '{"$balsa":"Uint8Array","value":"eyJhIjoxfQo="}'],
 ] as const) {
-  soak(`set reads standard input, and uses the recorded codec ${codec}`, async (t) => {
-    const place = newPlace(t, { codec });
-    await using cluster = await place.open();
+  soak(
+    `set reads the value from standard input, and encodes it with the store's codec (${codec})`,
+    async (t) => {
+      const place = newPlace(t, { codec });
+      await using cluster = await place.open();
 
-    const set = await balsa(place.words('set', 'a'), { input: '{"a":1}\n' });
-    const empty = await balsa(place.words('set', 'a'), { input: '' });
+      const set = await balsa(place.words('set', 'a'), { input: '{"a":1}\n' });
+      const empty = await balsa(place.words('set', 'a'), { input: '' });
 
-    t.like(set, { exitCode: 0, stderr: '' });
-    t.regex(empty.stderr, /Standard input is empty/);
-    t.deepEqual(await cluster.get('a'), value);
-    t.is((await place.run('get', 'a')).stdout, `${json}\n`);
-    t.regex((await place.run('get', 'a', '--codec', 'balsa')).stderr, /RAFT_INVALID_OPTION.*codec/);
-  });
+      t.like(set, { exitCode: 0, stderr: '' });
+      t.regex(empty.stderr, /Standard input is empty/);
+      t.deepEqual(await cluster.get('a'), value);
+      t.is((await place.run('get', 'a')).stdout, `${json}\n`);
+      t.regex(
+        (await place.run('get', 'a', '--codec', 'balsa')).stderr,
+        /RAFT_INVALID_OPTION.*codec/,
+      );
+    },
+  );
 }
 
 soak(

@@ -1,4 +1,8 @@
-/** Tests how `balsa get` prints a value, and how `balsa set` parses its argument into a value. */
+/**
+ * Tests how `balsa get` prints a value, and how `balsa set` parses its argument into a value. Both
+ * use JSON, in which an object with a `$balsa` field stands for a value that JSON lacks. With the
+ * `bytes` codec, a store holds only raw bytes.
+ */
 import test from 'ava';
 import fc from 'fast-check';
 import { type CodecName, codecs } from '../../../src/api/codec.js';
@@ -74,7 +78,7 @@ test('get prints values that JSON cannot represent, such as BigInt, Date and Map
   t.throws(() => stored(printed(cycle)), { code: 'RAFT_INVALID_OPTION', message: /"Cycle"/ });
 });
 
-test('get terminates on a value that doubles at each level, and at maximum nesting depth @slow', (t) => {
+test('get finishes printing a value whose shared references double at each level, and one of the maximum nesting depth @slow', (t) => {
   let doubling: unknown = 'x'.repeat(1_000);
   for (let level = 0; level < 200; level += 1) doubling = [doubling, doubling];
   let deep: unknown = 1;

@@ -1,6 +1,7 @@
 /**
  * Tests the Windows code paths of `balsa lock` and Ctrl-C, with scripts in place of system
- * programs.
+ * programs. `balsa lock` runs a command while it holds a lock, and terminates the command and its
+ * descendants if the lock is lost.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -85,7 +86,7 @@ function isRunning(pid: string): boolean {
 }
 
 onLinux(
-  'losing the lock terminates descendants, but not an older child of a reused process id',
+  "losing the lock terminates the command's descendants, but not an older process whose parent had the same process id",
   async (t) => {
     const root = directoryOf(t);
     const pids = join(root, 'pids');

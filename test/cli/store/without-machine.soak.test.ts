@@ -1,7 +1,10 @@
 /**
- * Tests that a CLI command, which replays the log without the application's custom state machine,
- * arrives at the same keys. This is hard when large state machine results made a node defer the
- * rest of a batch, because the CLI cannot compute those results.
+ * Tests that a CLI command on a closed directory sees the same keys as the application did,
+ * although it replays the log without the application's custom state machine.
+ *
+ * Large state machine results make this hard. A node limits the size of its responses to one
+ * client, so after large results it postpones the rest of that client's batch of writes. The CLI
+ * cannot compute the results, and relies on markers in the log that show where the node stopped.
  */
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
@@ -53,7 +56,7 @@ const burst = `await Promise.all(Array.from({ length: 30 }, (_, at) =>
 
 for (const size of [1, 3]) {
   test.serial(
-    `after a kill, the CLI applies writes that were deferred by large results exactly once (size ${size})`,
+    `after the application is killed, the CLI sees each postponed write applied exactly once (cluster size ${size})`,
     async (t) => {
       const program = `${burst};
       await cluster.transaction(async (tx) => tx.set('sum', 10 * (await tx.get('sum'))))`;
@@ -68,7 +71,7 @@ for (const size of [1, 3]) {
   );
 
   test.serial(
-    `after a kill during a burst, the CLI fails with RAFT_WRONG_MACHINE until the application has run (size ${size})`,
+    `if the application is killed partway through a batch, the CLI fails with RAFT_WRONG_MACHINE until the application has reopened the store (cluster size ${size})`,
     async (t) => {
       const place = killedPlace(t, burst, { size, killAt: 12 });
 
@@ -90,7 +93,7 @@ for (const size of [1, 3]) {
 }
 
 test.serial(
-  'a CLI write to a store with large recorded state machine results is still there when the application opens it',
+  'if a large stored state machine result nearly fills the store, a CLI write is still there when the application reopens it',
   async (t) => {
     const options = { stateMachine, storeBytesMax: 2 ** 18 };
     const place = await closedPlace(

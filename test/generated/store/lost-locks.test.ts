@@ -1,4 +1,8 @@
-/** Tests how the store's reference model treats a write that timed out after its lock was lost. */
+/**
+ * Tests the reference model against which randomized tests check a store's results. The case is a
+ * write inside `withLock()` that times out after the lock was lost. Its error's `settle()` method
+ * reports whether the write was applied.
+ */
 import test from 'ava';
 import { storeModel } from './model.js';
 
@@ -12,6 +16,6 @@ function allows(done: boolean): boolean {
   return model.step(state, { made }, { sinceMs: 1, untilMs: 2 }).length > 0;
 }
 
-test('the model lets a write under a lost lock settle as not done, but never as done', (t) => {
+test('the model accepts that a write under a lost lock was not applied, and rejects that it was applied', (t) => {
   t.deepEqual([allows(false), allows(true)], [true, false]);
 });

@@ -1,6 +1,7 @@
 /**
- * Tests that the store's reference model rejects a `move` whose result does not match the keys at
- * its commit.
+ * Tests the reference model against which randomized tests check a store's results. The model must
+ * reject a `move()` whose result does not match the keys at its commit. `move()` renames the first
+ * keys under a prefix, and its result's `hasMore` tells whether others remain.
  */
 import test from 'ava';
 import { storeModel } from './model.js';

@@ -1,6 +1,8 @@
 /**
- * Tests the store suite and the generated programs in environments that change how promises work:
- * zone.js, bluebird, Jest and OpenTelemetry.
+ * Tests balsa in environments that change how promises work: zone.js, bluebird, Jest and
+ * OpenTelemetry. Each environment runs the API tests that every kind of store must pass
+ * (test/api/suite/), and random store, queue and cache calls whose results are checked against a
+ * reference model (test/generated/).
  */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -62,40 +64,43 @@ const jest = {
 const fixture = (name: string) => fileURLToPath(new URL(`fixtures/${name}.js`, import.meta.url));
 
 for (const [host, setup] of Object.entries(hosts)) {
-  test.serial(`the store suite and the generated programs pass under ${host}`, async (t) => {
-    const limitMs = hangMs * (1 + seeds.length);
-    t.timeout(limitMs + hangMs);
-    const { prelude, words, passed } = host === 'Jest' ? jest : nodeTest;
-    const replacesPromise = host === 'zone.js' || host === 'bluebird';
-    const plan = {
-      seeds,
-      replacesPromise,
-      etcd: isEtcdInstalled ? urlOf(await etcd()) : undefined,
-    };
-    const cwd = await installed(t, {
-      'host.test.cjs': `
+  test.serial(
+    `the store API tests and the randomized model-based tests pass under ${host}`,
+    async (t) => {
+      const limitMs = hangMs * (1 + seeds.length);
+      t.timeout(limitMs + hangMs);
+      const { prelude, words, passed } = host === 'Jest' ? jest : nodeTest;
+      const replacesPromise = host === 'zone.js' || host === 'bluebird';
+      const plan = {
+        seeds,
+        replacesPromise,
+        etcd: isEtcdInstalled ? urlOf(await etcd()) : undefined,
+      };
+      const cwd = await installed(t, {
+        'host.test.cjs': `
         const assert = require('node:assert/strict');
         globalThis.plan = ${JSON.stringify(plan)};
         globalThis.inHost = (check) => check();
         ${prelude} ${setup}
         require('./suite.cjs');`,
-    });
-    await addPackages(cwd, 'runners');
-    link(cwd, '@grpc/grpc-js');
-    await build({
-      entryPoints: [fixture('suite')],
-      outfile: join(cwd, 'suite.cjs'),
-      bundle: true,
-      platform: 'node',
-      alias: { ava: fixture('ava') },
-      external: ['balsa'],
-      logLevel: 'error',
-    });
+      });
+      await addPackages(cwd, 'runners');
+      link(cwd, '@grpc/grpc-js');
+      await build({
+        entryPoints: [fixture('suite')],
+        outfile: join(cwd, 'suite.cjs'),
+        bundle: true,
+        platform: 'node',
+        alias: { ava: fixture('ava') },
+        external: ['balsa'],
+        logLevel: 'error',
+      });
 
-    // A loop of microtasks would outlast the time limits within the process.
-    const limit = ['--foreground', '--signal=KILL', `${limitMs / 1_000}`];
-    const { stdout, stderr } = await run(cwd, 'timeout', ...limit, process.execPath, ...words);
+      // A loop of microtasks would outlast the time limits within the process.
+      const limit = ['--foreground', '--signal=KILL', `${limitMs / 1_000}`];
+      const { stdout, stderr } = await run(cwd, 'timeout', ...limit, process.execPath, ...words);
 
-    t.true(Number(passed.exec(stdout + stderr)?.[1]) > 150, stdout + stderr);
-  });
+      t.true(Number(passed.exec(stdout + stderr)?.[1]) > 150, stdout + stderr);
+    },
+  );
 }

@@ -1,7 +1,8 @@
 /**
  * Tests that the gateway, which accepts the socket connections of a shared store's client
  * processes, survives malformed input, slow readers and too many connections. Also tests the
- * protocol version handshake.
+ * protocol version handshake. A frame is one length-prefixed message on a socket. In the handshake,
+ * a client sends its protocol version and an owner name that identifies it.
  */
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';

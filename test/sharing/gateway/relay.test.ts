@@ -1,12 +1,13 @@
 /**
  * Tests `Relay`, with which a shared store's host tracks the requests that it forwards to the
- * nodes.
+ * nodes. A request expires if it gets no response for too long, but a node can extend a write's
+ * time by reporting that it is still pending.
  */
 import test from 'ava';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { Relay } from '../../../src/sharing/gateway/relay.js';
 
-test('a write that is still pending does not keep a later, lost request from expiring', (t) => {
+test('a write whose time was extended does not keep a later, unanswered request from expiring', (t) => {
   let nowMs = 0;
   const link = { begin: () => true, end() {}, bytes: Buffer.alloc(8), offset: 0 };
   const limits = { relayedMax: 10, relayedReadsMax: 10 };

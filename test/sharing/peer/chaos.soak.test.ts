@@ -1,7 +1,8 @@
 /**
  * Tests that a shared store keeps its consistency guarantees while its processes, including the
  * host, are killed, closed, exited, replaced and frozen. The checks are in chaos/run.ts. Set
- * `BALSA_SEED` to get different faults and calls.
+ * `BALSA_SEED` to get different faults and calls. The processes record all of their calls and
+ * results, which together form the history that is checked.
  */
 import type { ExecutionContext } from 'ava';
 import type { Operation } from '../../../src/lab/check/operation.js';

@@ -1,6 +1,7 @@
 /**
  * Tests that other processes on a shared store's directory cannot break the application: a
- * different release, a process run as root, or a CLI command.
+ * different release, a process run as root, or a CLI command. `copyAtRest()` makes the temporary
+ * copy of a closed directory on which a read-only command can work.
  */
 import { once } from 'node:events';
 import { chownSync, lstatSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,8 @@
 /**
  * Tests starting a store after its process was killed and left sockets and lock files behind, also
- * as a different user of the same group.
+ * as a different user of the same group. The files of a dead process must be removed, but never
+ * those of a live one. Two tests cover what an interrupted export or node removal could leave
+ * behind.
  */
 import { execFileSync, execSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -34,7 +36,7 @@ const grants = {
 for (const [how, grant] of Object.entries(grants)) {
   for (const shared of [false, true]) {
     withUsers(
-      `after a kill, another user can start the store, given group access ${how} (shared: ${shared})`,
+      `after the process is killed, another user can start the store, given group access ${how} (shared: ${shared})`,
       async (t) => {
         const dataDir = dataDirOf(t);
         const options = { dataDir, size: 1, shared };
@@ -118,7 +120,7 @@ withUsers(
 );
 
 withUsers(
-  'an export succeeds despite a partial file that it is not allowed to delete',
+  'an export succeeds even if a dead process left a partial backup file that this user may not delete',
   async (t) => {
     const dataDir = dataDirOf(t);
     await (await programOf(t, bob, { dataDir, size: 1 })).close();
@@ -138,7 +140,7 @@ withUsers(
 
 for (const shared of [false, true]) {
   test.serial(
-    `a start removes all sockets left by dead processes (shared: ${shared})`,
+    `opening the store removes all sockets left by dead processes (shared: ${shared})`,
     async (t) => {
       const dataDir = dataDirOf(t);
       await (await programOf(t, {}, { dataDir, size: 1, shared: true })).kill();
@@ -155,7 +157,7 @@ for (const shared of [false, true]) {
 }
 
 test.serial(
-  "a start removes a folder that contains only a dead process's lock files, and no other folder",
+  "opening the store removes a folder that contains only a dead process's lock files, and no other folder",
   async (t) => {
     const dataDir = dataDirOf(t);
     await (await programOf(t, {}, { dataDir, size: 1 })).kill();
@@ -175,7 +177,7 @@ test.serial(
 );
 
 test.serial(
-  "the membership record lists a removed node's directory until it has been deleted",
+  'while a node is being removed, members.json lists its directory until that directory has been deleted',
   async (t) => {
     const dataDir = dataDirOf(t);
     const elsewhere = `${dataDir}-elsewhere`;

@@ -165,7 +165,7 @@ soak(
 );
 
 soak(
-  'a restarted gateway serves watches and frees locks through nodes that joined from a snapshot',
+  "after the gateway restarts and every node is replaced, watches work and a killed process's lock is released",
   async (t) => {
     const machine = machineOf(t);
     const given = { dataDir: machine.dataDir, size: 1, requestTimeoutMs: 60_000 };

@@ -1,6 +1,7 @@
 /**
- * Tests `openAsOperator()`, with which CLI commands open a data directory without ever keeping an
- * application from starting.
+ * Tests `openAsOperator()`, with which CLI commands open a data directory. The result, an operator,
+ * connects to the application if one is running. Otherwise it runs the nodes itself, but hands them
+ * over as soon as an application starts.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

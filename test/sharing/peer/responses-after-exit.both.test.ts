@@ -1,6 +1,8 @@
 /**
- * Tests that the responses which nodes store for a process's retries are freed when that process
- * ends. An export shows which responses the nodes still keep.
+ * Tests that the nodes of a shared store free a process's stored responses when that process exits.
+ * The nodes keep the response to a write until the client acknowledges it, in case the client
+ * retries. The tests count these responses in an exported backup. A "guest" is a process other than
+ * the host.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { createCluster } from '../../../src/index.js';

@@ -1,6 +1,9 @@
 /**
  * Tests host failover in a shared store: what client processes see when the host exits, is killed,
  * frozen or busy. The gateway is the part of the host that serves their sockets.
+ *
+ * Each process also listens on a liveness socket, by which the host can tell whether it is still
+ * alive.
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -76,19 +79,22 @@ soak(
   },
 );
 
-soak('after all processes have died, the first read finds none of their leases', async (t) => {
-  // A leader waits two election timeouts for the gateway, and a test must not depend on that.
-  const machine = machineOf(t, { electionTimeout: { minMs: 5_000 } });
-  const host = await machine.fork();
-  await host.run(async (store, _, ttlMs) => {
-    await store.set('a', 1, { leaseId: (await store.lease({ ttlMs })).id });
-  }, hourMs);
-  await host.kill();
+soak(
+  'after all processes have died, the first read of the reopened store finds none of their leased keys',
+  async (t) => {
+    // A leader waits two election timeouts for the gateway, and a test must not depend on that.
+    const machine = machineOf(t, { electionTimeout: { minMs: 5_000 } });
+    const host = await machine.fork();
+    await host.run(async (store, _, ttlMs) => {
+      await store.set('a', 1, { leaseId: (await store.lease({ ttlMs })).id });
+    }, hourMs);
+    await host.kill();
 
-  const store = await machine.open({ shared: false });
+    const store = await machine.open({ shared: false });
 
-  t.is(await store.get('a'), undefined);
-});
+    t.is(await store.get('a'), undefined);
+  },
+);
 
 soak('a frozen process keeps its lock and its watch across a host failover', async (t) => {
   const machine = machineOf(t, { size: 1, historyBytes: 0 });
@@ -142,7 +148,7 @@ soak(
 );
 
 soak(
-  'a frozen host is not replaced, and a write to it times out with an unknown outcome that settle() resolves',
+  'a frozen host is not replaced, and a write to it times out with an unknown outcome, which error.settle() later determines',
   async (t) => {
     const machine = machineOf(t, { size: 1 });
     const host = await machine.fork();
@@ -191,7 +197,7 @@ soak(
 );
 
 soak(
-  'responses that arrived while the thread was busy past their timeout are accepted',
+  "a read succeeds if its response arrived in time, even though the client's thread was busy past the timeout",
   async (t) => {
     const machine = machineOf(t, { size: 1 });
     await machine.open();

@@ -1,6 +1,6 @@
 /**
- * Tests a client of a shared store, which talks to the host through a socket, against the
- * conformance suite for `Store`.
+ * Tests a client of a shared store, which talks to the host through a socket. It runs the API tests
+ * that every kind of store must pass (test/api/suite/).
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

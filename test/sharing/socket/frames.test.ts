@@ -1,6 +1,7 @@
 /**
- * Tests the wire format of a shared store's sockets: frames, corrupted streams, and notices (JSON
- * control messages such as the handshake).
+ * Tests the wire format of a shared store's sockets. The stream consists of frames, which are
+ * length-prefixed messages. A notice is a frame that contains a JSON control message, such as the
+ * handshake.
  */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';

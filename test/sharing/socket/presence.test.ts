@@ -8,7 +8,7 @@ import { mergeHosts, takeoversOf } from '../../../src/sharing/socket/presence.js
 const run = (pid: number) => ({ pid, name: 'shop', since: 1_000 * pid });
 const host = (pid: number, facts = {}) => ({ ...run(pid), ...facts });
 
-test('a host failover records its cause, and lasts from the first loss until the new host is ready', (t) => {
+test('a host failover records its cause, and its downtime lasts from when the old host was first missed until the new one is ready', (t) => {
   const hosts = [
     host(1, { followsCrash: false, lostAt: 1_900 }),
     host(2, { followsCrash: false, readyAt: 2_150, lostAt: 2_990 }),
@@ -28,7 +28,7 @@ test('a host failover records its cause, and lasts from the first loss until the
   t.deepEqual(takeoversOf(hosts.slice(2, 3)), [{ host: run(3), cause: 'crash' }]);
 });
 
-test("merging several processes' host lists gives the same result in any order, and keeps the earliest loss time", (t) => {
+test("merging several processes' host lists gives the same result in any order, and keeps the earliest time that each host was missed", (t) => {
   const present = host(2, { readyAt: 2_100 });
   const lists = [
     [host(1, { lostAt: 1_950, followsCrash: true })],
