@@ -127,7 +127,7 @@ test('an aborted call rejects with the reason of the signal', async (t) => {
   await t.throwsAsync(late, { message: 'enough' });
 });
 
-test('with 1,024 calls pending, another call fails with RAFT_OVERLOADED unless it sets isUpdate', async (t) => {
+test('with 1,024 calls pending, another call fails with RAFT_OVERLOADED, unless its isUpdate option exempts it', async (t) => {
   using ends = connect({ never, now: () => 1 });
   const waiting = Array.from({ length: 1_024 }, () => ends.client.call('never'));
 

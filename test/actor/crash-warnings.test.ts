@@ -1,6 +1,7 @@
 /**
  * Tests the BALSA_ACTOR_CRASHED process warning, which the supervisor emits so that a crash does
- * not go unnoticed when no listener is registered.
+ * not go unnoticed when no listener is registered. A listener is either a subscriber to all of the
+ * supervisor's events, or a monitor, which is notified when one actor dies.
  */
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
@@ -105,7 +106,7 @@ test.serial(
 );
 
 test.serial(
-  'a repeated crash causes at most one warning per actor per minute, and the next warning has the count @slow',
+  'a repeated crash causes at most one warning per actor per minute, and the next warning counts the crashes since then @slow',
   async (t) => {
     let skippedMs = 0;
     const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + skippedMs };

@@ -10,7 +10,7 @@ const program = new URL('../../examples/bring-your-own-actor.js', import.meta.ur
 for (const [from, args] of [
   ['a file', [fileURLToPath(program)]],
   // Threads inherit these options.
-  ['a text', ['--input-type=module', '--eval', `import ${JSON.stringify(program.href)}`]],
+  ['--eval', ['--input-type=module', '--eval', `import ${JSON.stringify(program.href)}`]],
 ] as const) {
   test(`the example, run from ${from}, supervises a custom actor through a crash`, async (t) => {
     const { stdout } = await run(process.execPath, args, { timeout: 20_000 });

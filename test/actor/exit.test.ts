@@ -1,4 +1,7 @@
-/** Tests, in child processes, that supervisors and actor threads shut down cleanly. */
+/**
+ * Tests, in child processes, that supervisors and actor threads shut down cleanly. Idle actor
+ * threads sleep in `Atomics.waitAsync()`.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -16,7 +19,7 @@ test('a disposed supervisor leaves no thread, timer, port or listener behind @sl
   t.is(stderr, '');
 });
 
-test('no thread exits with a pending waitAsync, which could crash Node.js 20 @slow', async (t) => {
+test('a thread cancels its Atomics.waitAsync() calls however it exits, because a pending one could crash Node.js 20 @slow', async (t) => {
   const program = fileURLToPath(new URL('./fixtures/open-waits.js', import.meta.url));
 
   const { stdout } = await run(process.execPath, [program], { timeout: 60_000 });

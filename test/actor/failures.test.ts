@@ -3,6 +3,10 @@
  * reach the caller, and what happens to responses in a burst, at an exit and at a disconnection. An
  * error's outcome is `rejected` if the handler certainly did not run, and `unknown` otherwise. Most
  * actors run in the test's thread.
+ *
+ * Messages travel through ring buffers, which are bounded queues in shared memory. Responses that
+ * do not fit wait in the actor's outbox. A control call invokes an actor's method over a
+ * MessagePort instead.
  */
 import test, { type ExecutionContext } from 'ava';
 import type { ActorContext } from '../../src/actor/behavior.js';
@@ -99,14 +103,17 @@ test.serial('an error inside the data of another error keeps its code', async (t
   t.is(arrived.cause.attempts[0].error.code, 'E_PART');
 });
 
-test.serial('an error arrives without a field that only a worker can decode @slow', async (t) => {
-  const supervisor = supervise(t);
-  const child = await supervisor.start({ id: 'a', worker: carelessWorker });
-  const expected = { message: 'too deep', code: 'E_DEEP' };
+test.serial(
+  'an error with a field that is nested too deeply for the main thread to decode arrives without that field @slow',
+  async (t) => {
+    const supervisor = supervise(t);
+    const child = await supervisor.start({ id: 'a', worker: carelessWorker });
+    const expected = { message: 'too deep', code: 'E_DEEP' };
 
-  await t.throwsAsync(supervisor.ask(child.ref, { kind: 'throwDeep' }), expected);
-  await t.throwsAsync(child.call('throwDeep', [], { timeoutMs: 10_000 }), expected);
-});
+    await t.throwsAsync(supervisor.ask(child.ref, { kind: 'throwDeep' }), expected);
+    await t.throwsAsync(child.call('throwDeep', [], { timeoutMs: 10_000 }), expected);
+  },
+);
 
 test.serial('a DOMException and a thrown object or string arrive as errors', async (t) => {
   const aborted = new DOMException('enough', 'AbortError');
@@ -159,7 +166,7 @@ test.serial(
 );
 
 test.serial(
-  'an oversized or uncloneable response is reported to the caller even through the smallest ring buffer',
+  'the caller is told about an oversized or uncloneable response, even if the ring buffer has the minimum size',
   async (t) => {
     const large = 'x'.repeat(300);
     const cases = [
@@ -227,7 +234,7 @@ test.serial(
 );
 
 test.serial(
-  'once the response backlog is full, further asks fail with RAFT_OVERLOADED without running @slow',
+  'once the outbox is full of unsent responses, further asks fail with RAFT_OVERLOADED without running @slow',
   async (t) => {
     const supervisor = supervise(t);
     const bytes = new Uint8Array(2 ** 20);
@@ -276,7 +283,7 @@ for (const timing of ['sync', 'microtask'] as const) {
 }
 
 test.serial(
-  'a link, peerDown or monitor callback that throws or rejects terminates its actor',
+  'an actor is terminated if its linkAttached, linkDetached, peerDown or monitor callback throws or rejects',
   async (t) => {
     const error = new Error('by design');
     for (const name of ['linkAttached', 'peerDown', 'monitor', 'linkDetached']) {
@@ -377,7 +384,7 @@ test.serial(
 );
 
 test.serial(
-  'a response is delivered if it is read after the actor crashed but before the crash is announced',
+  'a response that an actor sent before it crashed is delivered if the caller reads it before learning of the crash',
   async (t) => {
     const supervisor = supervise(t);
     const { ref } = await start(supervisor, 'a', () => ({
@@ -448,7 +455,7 @@ test.serial(
 );
 
 test.serial(
-  'an ask addressed to a name instead of a ref, or to the sender itself, fails with an explanation',
+  "an ask addressed to an actor's name instead of its ActorRef, or to the sender itself, fails with an explanation",
   async (t) => {
     const { ask } = supervise(t);
 

@@ -1,6 +1,11 @@
 /**
  * Tests guests: actors that join a supervisor with `openGuest()` from a thread that the supervisor
  * did not start.
+ *
+ * The thread passes a port from the supervisor's `openPort()`. A guest's peers are the actors that
+ * it is linked to, which it can `ask` (request and response) and `tell` (one-way message). A
+ * monitor is notified when an actor dies. An incarnation is one life of an actor between restarts.
+ * A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 
 import { once } from 'node:events';
@@ -264,7 +269,7 @@ test.serial(
 );
 
 test.serial(
-  'a behavior is notified of attached and detached links, and of peer deaths',
+  "a guest's callbacks are called when a link is attached or detached, and when a peer dies",
   async (t) => {
     await using supervisor = new Supervisor({ backoff: { initialMs: 0 } });
     await supervisor.start({ id: 'a', worker });
@@ -352,24 +357,27 @@ test.serial(
   },
 );
 
-test.serial('a thread that exits while opening a port holds no actor id', async (t) => {
-  await using supervisor = new Supervisor({ actorsMax: 2 });
-  const hasCalled = new Int32Array(new SharedArrayBuffer(4));
-  const worker = new Worker(new URL('./fixtures/guest-call.js', import.meta.url), {
-    workerData: { port: supervisor.openPort([]), hasCalled },
-  });
-  // Block this thread, so that it sees the guest's request only while the guest's thread is
-  // exiting.
-  Atomics.wait(hasCalled, 0, 0);
-  await worker.terminate();
-  await until(() => supervisor.linkTo(1) === undefined);
+test.serial(
+  'a thread that is terminated during openGuest() does not leave an actor id allocated',
+  async (t) => {
+    await using supervisor = new Supervisor({ actorsMax: 2 });
+    const hasCalled = new Int32Array(new SharedArrayBuffer(4));
+    const worker = new Worker(new URL('./fixtures/guest-call.js', import.meta.url), {
+      workerData: { port: supervisor.openPort([]), hasCalled },
+    });
+    // Block this thread, so that it sees the guest's request only while the guest's thread is
+    // exiting.
+    Atomics.wait(hasCalled, 0, 0);
+    await worker.terminate();
+    await until(() => supervisor.linkTo(1) === undefined);
 
-  t.is(supervisor.allocateActor(), 1);
-  t.is(supervisor.counters().guests, 0);
-});
+    t.is(supervisor.allocateActor(), 1);
+    t.is(supervisor.counters().guests, 0);
+  },
+);
 
 test.serial(
-  'opening a port of a stopped supervisor fails immediately, in any thread',
+  'openGuest() with the port of a stopped supervisor fails immediately with RAFT_STOPPED, in any thread',
   async (t) => {
     const supervisor = new Supervisor();
     await using _other = new Supervisor();

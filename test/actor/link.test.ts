@@ -1,8 +1,13 @@
 /**
  * Tests links, the one-way channels between two actors. A link has two ring buffers in shared
  * memory, the control lane and the bulk lane, which carry messages called frames. Frames normally
- * travel directly, but can be routed through the supervisor (a detour) for fault injection. A
- * routed frame is settled once it no longer counts as in flight.
+ * travel directly, but can be routed through the supervisor (a detour) for fault injection. The
+ * link counts the routed frames that are in flight, and settling a frame removes it from that
+ * count.
+ *
+ * An incarnation is one life of an actor between restarts. When either actor dies, `resetRoute()`
+ * resets the count and starts a new generation. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { markDuplicate } from '../../src/actor/mailbox/envelope.js';
@@ -90,7 +95,7 @@ test('the ring buffer to a dead actor rejects frames immediately', (t) => {
   t.is(writer.refusal, 'dead');
 });
 
-test('a detached writer rejects frames even when its actor id is live again', (t) => {
+test("a writer that was detached from its link rejects frames, even if the destination's actor id is in use again", (t) => {
   const { writer } = pair();
   writer.detach();
 

@@ -1,6 +1,10 @@
 /**
  * Tests `Loop`, which schedules the actors of one thread. A turn is one call of an actor's `turn()`
  * function. An idle loop sleeps until a sender rings its doorbell, a word in shared memory.
+ *
+ * Actors exchange messages called frames through bounded buffers. The loop sleeps in
+ * `Atomics.waitAsync()`, which `forbidWaits()` disables before a thread is terminated. An
+ * incarnation is one life of an actor between restarts.
  */
 import test from 'ava';
 import { Loop, type Runnable } from '../../src/actor/loop.js';
@@ -45,7 +49,7 @@ test('a frame that arrives just before the loop sleeps does not cause a lost wak
   t.deepEqual(seen, ['late']);
 });
 
-test('space freed between a loop iteration and sleep does not cause a lost wakeup', async (t) => {
+test('a sender that waits for buffer space is woken, even if the space is freed just before its loop sleeps', async (t) => {
   const { space, writer, mailbox } = pair({ bulkBytes: 256 });
   const { turns, turn } = counted(() => {
     if (turns() === 1) {
@@ -61,7 +65,7 @@ test('space freed between a loop iteration and sleep does not cause a lost wakeu
   t.is(turns(), 2);
 });
 
-test('a frame sent with isQuiet is not read until its actor is woken, even if the loop is running', async (t) => {
+test('a frame sent with isQuiet, which skips the wakeup, stays unread until its actor is woken, even if the loop is running', async (t) => {
   const { space, writer, mailbox } = pair();
   const loop = loopOf(space, 0);
   const seen: string[] = [];
@@ -264,7 +268,7 @@ test('a paused actor gets no turns until it is resumed, while the others in its 
   await until(() => turns() === 2);
 });
 
-test('waiting for a pause returns if the actor is resumed before it has stopped', async (t) => {
+test('waitForPause() resolves if the actor is resumed before the pause has taken effect', async (t) => {
   const space = livingSpace();
   space.pause(1);
   const stopped = space.waitForPause(1);
@@ -302,7 +306,7 @@ test('a loop whose last actor has left does not interfere with the next thread t
   space.remind(mailbox.owner);
 });
 
-test("after forbidWaits(), a thread starts no waitAsync, but the actor's next incarnation does", (t) => {
+test("after forbidWaits(), a thread no longer calls waitAsync(), but the actor's next incarnation does", (t) => {
   const { space, mailbox } = pair();
   const { owner } = mailbox;
   const own = new Space(space.buffers);

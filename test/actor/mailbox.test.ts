@@ -2,6 +2,11 @@
  * Tests `Mailbox`, which reads the frames (messages) that other actors send to one actor. Each
  * sender has a control lane and a lower-priority bulk lane. A drain is one pass over the waiting
  * frames, and an incarnation is one life of an actor between restarts.
+ *
+ * Each lane is a ring buffer in shared memory. A routed frame travels through the supervisor for
+ * fault injection, and counts as in flight until it is received or dropped. A frame is stale if its
+ * sender or receiver has restarted since it was sent. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { allocateLink } from '../../src/actor/mailbox/link.js';
@@ -170,7 +175,7 @@ test('a routed frame that is dropped as stale no longer counts as in flight', (t
   t.is(writer.memory.routedInFlight, 0);
 });
 
-test('a handler may detach a source in the middle of a drain', (t) => {
+test("a frame's handler may detach the sender from the mailbox in the middle of a drain", (t) => {
   const { mailbox, writers } = three();
   for (const writer of writers) writer.send('bulk', 1, Buffer.from('x'));
 

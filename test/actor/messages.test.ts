@@ -1,7 +1,8 @@
 /**
  * Tests `ask` (request and response) and `tell` (one-way message) between actors in different
  * threads. Messages travel through ring buffers in shared memory. An incarnation is one life of an
- * actor between restarts.
+ * actor between restarts. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import type { Child } from '../../src/actor/supervisor/child.js';
@@ -113,15 +114,18 @@ test.serial('an error thrown while handling a tell terminates the actor', async 
   t.is(error?.message, 'by design');
 });
 
-test.serial('a message-based actor drops and counts a frame that is not a message', async (t) => {
-  const { supervisor, child, ref } = await one();
-  await using _supervisor = supervisor;
+test.serial(
+  'an actor built with messageActor() drops and counts raw data that was not sent with ask or tell',
+  async (t) => {
+    const { supervisor, child, ref } = await one();
+    await using _supervisor = supervisor;
 
-  supervisor.linkTo('a')?.send('control', 5, Buffer.alloc(8));
+    supervisor.linkTo('a')?.send('control', 5, Buffer.alloc(8));
 
-  t.is(await supervisor.ask(ref, { kind: 'read' }), 0);
-  t.is((await child.counters()).messenger.unhandled, 1);
-});
+    t.is(await supervisor.ask(ref, { kind: 'read' }), 0);
+    t.is((await child.counters()).messenger.unhandled, 1);
+  },
+);
 
 test.serial('a handler can see who sent the message, and can send a message back', async (t) => {
   const { supervisor, ref } = await one();

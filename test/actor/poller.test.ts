@@ -1,4 +1,8 @@
-/** Tests how long a thread polls for work before it blocks, and how it backs off. */
+/**
+ * Tests `Poller`. Before an idle thread blocks, it polls (spins) briefly in case more work arrives.
+ * If polling keeps finding nothing, the thread backs off by skipping the poll before most of its
+ * waits.
+ */
 import test from 'ava';
 import { Poller } from '../../src/actor/poller.js';
 
@@ -20,7 +24,7 @@ function waiter(): (arrivalMs: number) => { isFound: boolean; tookMs: number } {
   };
 }
 
-test('work that arrives within 0.1 ms is found, and later work is not waited for', (t) => {
+test('a poll finds work that arrives within 0.1 ms, and gives up before later work arrives', (t) => {
   const wait = waiter();
 
   t.true(wait(0.09).isFound);

@@ -1,7 +1,8 @@
 /**
- * Tests actors with randomly generated programs, in which a supervisor, its children and a guest
- * exchange messages amid crashes, restarts, full mailboxes and oversized messages. Every result is
- * checked against the model in `programs/model.ts`.
+ * Tests actors against a model. Each test generates random programs, which are sequences of steps
+ * in which a supervisor, its children and a guest (an actor that the supervisor did not start)
+ * exchange messages amid crashes, restarts, full mailboxes and oversized messages. The model in
+ * `programs/model.ts` defines which results each message may have.
  */
 import { seedsOf } from '../support/seeds.js';
 import { sized, times } from '../support/soak.js';

@@ -1,6 +1,8 @@
 /**
  * Tests the supervisor's restart rules, which follow Erlang/OTP: which children are restarted, the
- * backoff between restarts, and the intensity (the number of restarts allowed per period).
+ * backoff between restarts, and the intensity (the number of restarts allowed per period). A
+ * permanent child is always restarted, a transient one only after a failure, and a temporary one
+ * never.
  */
 import test from 'ava';
 import { isRestarted, restartAfterMs } from '../../src/actor/supervisor/children.js';

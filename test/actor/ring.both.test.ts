@@ -1,6 +1,10 @@
 /**
  * Tests `RingWriter` and `RingReader`, the single-producer, single-consumer ring buffer in shared
  * memory that carries frames (messages) between actors.
+ *
+ * The writer reserves space for a frame, fills it, and then publishes it. The reader reads frames,
+ * and then releases their space. To touch less memory, an empty ring buffer wraps around early,
+ * after 128 KiB. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -82,7 +86,7 @@ for (const [name, start] of [
   ['2^31', 2 ** 31 - 600],
   ['2^32', 2 ** 32 - 600],
 ] as const) {
-  test(`any sequence of frames arrives intact and in order, positions near ${name} (pitfall 44)`, (t) => {
+  test(`any sequence of frames arrives intact and in order when the byte positions start near ${name} (pitfall 44)`, (t) => {
     t.notThrows(() =>
       fc.assert(fc.property(steps, (sequence) => behavesAsQueue(ring(256, start), sequence))),
     );

@@ -1,6 +1,7 @@
 /**
  * Tests that `Space`, the shared memory that holds the actors' status, stays consistent when a
- * thread is killed in the middle of an update.
+ * thread is killed in the middle of an update. Each client sets a flag there while it waits for a
+ * response, so that the nodes know that they must stay active.
  */
 import test from 'ava';
 import { allocateSpace, Space } from '../../src/actor/space.js';
@@ -8,7 +9,7 @@ import { allocateSpace, Space } from '../../src/actor/space.js';
 const [node, killed, other] = [1, 2, 3];
 
 for (const isWaiting of [true, false]) {
-  test(`a client that is killed as it ${isWaiting ? 'starts' : 'stops'} waiting does not affect later waits`, (t) => {
+  test(`a client that is killed as it ${isWaiting ? 'starts' : 'stops'} waiting no longer counts as waiting, and other clients still do`, (t) => {
     const space = new Space(allocateSpace(4));
     const isAwaited = (): boolean => {
       // The first call consumes the notification of the change.

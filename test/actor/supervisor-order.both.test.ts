@@ -1,6 +1,9 @@
 /**
  * Tests a supervisor with several children: start and stop order, links between actors, monitors,
  * and the one-for-all strategy, which restarts all children when one of them dies.
+ *
+ * A link is a message channel between two actors, and a monitor is notified when an actor dies. A
+ * routed frame is a message that is diverted through the supervisor for fault injection.
  */
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
@@ -158,7 +161,7 @@ soak('actors can be connected before they are started', async (t) => {
 });
 
 soak(
-  "linkAttached reports links created during and after an actor's startup, but not earlier ones",
+  "an actor's linkAttached callback reports links created during and after its startup, but not earlier ones",
   async (t) => {
     await using supervisor = supervise();
     const [a, before] = [supervisor.allocateActor(), supervisor.allocateActor()];
@@ -262,7 +265,7 @@ soak('dispose cancels both a start in progress and a pending restart', async (t)
 });
 
 test.serial(
-  'counters() reports the links, the children, and routed frames that nothing forwarded',
+  'counters() reports the links, the children, and the number of routed frames that were never forwarded',
   async (t) => {
     await using supervisor = supervise();
     const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);

@@ -1,6 +1,10 @@
 /**
  * Tests how `Supervisor` starts, monitors, pauses, crashes and restarts actors in worker threads.
  * As in Erlang/OTP, `intensity` is the number of restarts allowed within `periodMs`.
+ *
+ * A permanent child is always restarted, a transient one only after a failure, and a temporary one
+ * never. An incarnation is one life of an actor between restarts. A control call invokes an actor's
+ * method over a MessagePort.
  */
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
@@ -168,22 +172,25 @@ test.serial(
   },
 );
 
-test.serial('only the supervisor is notified of an unannounced crash @slow', async (t) => {
-  await using supervisor = supervise();
-  const watcher = obligingRef((await supervisor.start(spec('a'))).actor);
-  const { actor: peer } = await supervisor.start(spec('b'));
-  await supervisor.connect('a', 'b');
-  await supervisor.ask(watcher, { kind: 'watch', peer });
+test.serial(
+  'after crash() with announce: false, the supervisor is notified of the death, but other actors are not @slow',
+  async (t) => {
+    await using supervisor = supervise();
+    const watcher = obligingRef((await supervisor.start(spec('a'))).actor);
+    const { actor: peer } = await supervisor.start(spec('b'));
+    await supervisor.connect('a', 'b');
+    await supervisor.ask(watcher, { kind: 'watch', peer });
 
-  for (const announce of [false, true]) {
-    const events = [deathOf(supervisor, 'b'), eventOf(supervisor, 'ready', 'b')];
-    await Promise.all([...events, supervisor.crash('b', { announce })]);
-  }
-  // This call uses the same port as the death notices, so it completes after them.
-  await supervisor.disconnect('a', 'b');
+    for (const announce of [false, true]) {
+      const events = [deathOf(supervisor, 'b'), eventOf(supervisor, 'ready', 'b')];
+      await Promise.all([...events, supervisor.crash('b', { announce })]);
+    }
+    // This call uses the same port as the death notices, so it completes after them.
+    await supervisor.disconnect('a', 'b');
 
-  t.deepEqual(await supervisor.ask(watcher, { kind: 'downs' }), [2]);
-});
+    t.deepEqual(await supervisor.ask(watcher, { kind: 'downs' }), [2]);
+  },
+);
 
 test.serial('subscribe() and monitor() reject a listener that is not a function', async (t) => {
   await using supervisor = supervise();
@@ -242,7 +249,7 @@ test.serial(
   },
 );
 
-test.serial('a crash terminates the thread at whatever instruction it is executing', async (t) => {
+test.serial('crash() terminates a thread even while it is stuck in an endless loop', async (t) => {
   await using supervisor = supervise();
   const { actor } = await supervisor.start(spec('a'));
   supervisor.tell(obligingRef(actor), { kind: 'spin' });
@@ -448,21 +455,24 @@ soak('a restart that fails counts toward the restart limit', async (t) => {
   t.is(events.filter((event) => event === 'down a').length, 3);
 });
 
-test.serial('a data() function that throws during a restart counts as a crash', async (t) => {
-  await using supervisor = supervise({ intensity: 1, periodMs: 60_000 });
-  let incarnations = 0;
-  const data = (): ObligingData => {
-    incarnations += 1;
-    if (incarnations > 1) throw new Error('no data');
-    return {};
-  };
-  await supervisor.start({ id: 'a', worker, data });
-  const gaveUp = eventOf(supervisor, 'gave-up', 'a');
-  const errors: (string | undefined)[] = [];
-  supervisor.monitor('a', ({ reason, error }) => errors.push(error?.message ?? reason));
+test.serial(
+  "if the data() function that supplies a child's startup data throws during a restart, that counts as a crash",
+  async (t) => {
+    await using supervisor = supervise({ intensity: 1, periodMs: 60_000 });
+    let incarnations = 0;
+    const data = (): ObligingData => {
+      incarnations += 1;
+      if (incarnations > 1) throw new Error('no data');
+      return {};
+    };
+    await supervisor.start({ id: 'a', worker, data });
+    const gaveUp = eventOf(supervisor, 'gave-up', 'a');
+    const errors: (string | undefined)[] = [];
+    supervisor.monitor('a', ({ reason, error }) => errors.push(error?.message ?? reason));
 
-  await supervisor.crash('a');
-  await gaveUp;
+    await supervisor.crash('a');
+    await gaveUp;
 
-  t.deepEqual(errors, ['crashed', 'no data', 'no data', 'no data']);
-});
+    t.deepEqual(errors, ['crashed', 'no data', 'no data', 'no data']);
+  },
+);

@@ -1,6 +1,8 @@
 /**
- * Tests links between actors in different threads under heavy load. Frames (messages) travel either
- * directly or, when the link is routed, through the supervisor.
+ * Tests links, the message channels between actors, with actors in different threads under heavy
+ * load. Frames (messages) travel through ring buffers in shared memory. They go either directly or,
+ * when the link is routed for fault injection, through the supervisor. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
  */
 import { openGuest } from '../../src/actor/guest.js';
 import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
@@ -33,7 +35,7 @@ test.serial(
 );
 
 soak(
-  'a link that switches between direct and routed delivery during a flood loses and reorders nothing',
+  'frames are neither lost nor reordered when a link switches between direct and routed delivery during a flood',
   async (t) => {
     await using supervisor = new Supervisor({ linkOptions: { bulkBytes: 2 ** 16 } });
     const [a, b] = await supervisor.startAll([

@@ -1,6 +1,8 @@
 /**
- * Tests the embedded client against a fake cluster: the results of calls, how calls are grouped
- * into batches, and the validation of arguments and options.
+ * Tests the client of an embedded store: the results of calls, the validation of arguments and
+ * options, and how calls are grouped into batches, each of which is sent as one request. The fake
+ * cluster (`test/client/fake-cluster.ts`) runs no Raft, and lets a test decide how each node
+ * responds.
  */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
@@ -63,7 +65,7 @@ test('a value is copied when set() is called, so later mutations are not stored'
   ]);
 });
 
-test('the calls of one tick are sent in one batch, as are the calls its responses trigger', async (t) => {
+test('the calls made in one event-loop tick are sent in one batch, and so are the calls that their responses trigger', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   let calls = 0;
@@ -196,7 +198,7 @@ test('getMany([]) sends no request, and setMany([]) writes no log entry', async 
   t.is(cluster.lastIndex, 0);
 });
 
-test('values larger than a pooled batch buffer are stored correctly among small writes', async (t) => {
+test("values that are larger than the client's reusable batch buffers are stored correctly among small writes", async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   const large = 'l'.repeat(400_000);
@@ -369,7 +371,7 @@ const badOptions: readonly ClientOptions[] = [
 ];
 
 for (const options of badOptions) {
-  test(`a client rejects ${JSON.stringify(options)}`, (t) => {
+  test(`creating a client with the options ${JSON.stringify(options)} throws RAFT_INVALID_OPTION`, (t) => {
     const error = t.throws(() => new FakeCluster({ client: options }), {
       code: 'RAFT_INVALID_OPTION',
     });

@@ -1,5 +1,6 @@
 /**
  * Tests `Deadlines`, which enforces the timeouts and abort signals of many calls with one timer.
+ * Each call has a deadline, which is disposed when the call finishes.
  */
 import test from 'ava';
 import { Deadlines } from '../../src/api/deadlines.js';

@@ -1,6 +1,7 @@
 /**
  * Tests how the client behaves when nodes fail permanently, for example because of a full disk. The
- * failure board is the shared memory in which such failures are published to clients.
+ * failure board is the shared memory in which such failures are published to clients. A stale read
+ * (`consistency: 'stale'`) may be served by any node, even one that lags.
  */
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
@@ -47,7 +48,7 @@ test('the failure board reports permanently failed nodes once no majority is pos
   t.is(read.lostMajority(), undefined);
 });
 
-test('after a majority has failed permanently, calls fail promptly with RAFT_NO_QUORUM and the cause, unsent', async (t) => {
+test('after a majority has failed permanently, calls are never sent, and fail promptly with RAFT_NO_QUORUM and the cause', async (t) => {
   await using cluster = await ready();
   fail(cluster, 'n1', 'n2');
 

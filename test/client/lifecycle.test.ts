@@ -1,6 +1,10 @@
 /**
  * Tests how the client handles abort signals, closing and backpressure, against a fake cluster. A
  * failed call's outcome is `rejected` if it was certainly not applied, and `unknown` otherwise.
+ *
+ * The client groups calls into batches, and sends each batch through a ring buffer, a bounded queue
+ * in shared memory. Before its first write, it registers a session, which lets the nodes recognize
+ * retries. `serialWindowMax` limits the writes in flight, and `outstandingMax` all pending calls.
  */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
@@ -183,7 +187,7 @@ test('a client that the cluster stops rejects its pending calls with RAFT_STOPPE
   t.false(cluster.hasLeft);
 });
 
-test('calls rejected in the same tick share one error, so a flood is cheap', async (t) => {
+test('calls that are rejected as overloaded in the same tick share one error object, so that rejecting many is cheap', async (t) => {
   await using cluster = new FakeCluster({ client: { outstandingMax: 1 } });
   const { client } = cluster;
   const flood = async () => {
@@ -281,7 +285,7 @@ test('a request too large for any ring buffer is rejected', async (t) => {
   t.is(call.summary, 'RAFT_VALUE_TOO_LARGE rejected');
 });
 
-test('2,000 pending single-call batches use less than 8 MiB of buffers @slow', async (t) => {
+test('2,000 pending batches with one call each use less than 8 MiB of buffers @slow', async (t) => {
   await using cluster = new FakeCluster();
   cluster.node('n1').isPaused = true;
   const before = process.memoryUsage().arrayBuffers;

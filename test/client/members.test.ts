@@ -1,6 +1,9 @@
 /**
- * Tests the client during membership changes, in which a new node may reuse the slot and actor id
- * of a removed one. A call is pinned if its `node` option names the node to use.
+ * Tests the client during membership changes, in which a new node may reuse the actor id and the
+ * slot (position in the member table) of a removed one. A call is pinned if its `node` option names
+ * the node to use. `error.settle()` asks the nodes whether a failed write was applied. A learner is
+ * a member that receives the log but does not vote. A stale read (`consistency: 'stale'`) may be
+ * served by any node, even one that lags.
  */
 import test from 'ava';
 import type { RaftError } from '../../src/base/errors.js';
@@ -81,7 +84,7 @@ test('error.settle() asks another node for the outcome of a write pinned to a re
   t.is(settled.value?.done, true);
 });
 
-test('a call and a watch pinned to a new node wait until the client is linked to it', async (t) => {
+test('a call and a watch pinned to a new node wait until the client is connected to it', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => 'lose';
   const link = cluster.add(fourth);
@@ -102,7 +105,7 @@ test('a call and a watch pinned to a new node wait until the client is linked to
   t.is(cluster.client.counters.readers, 0);
 });
 
-test('when the client is linked to a new node, it tells that node which revisions to retain', async (t) => {
+test('when the client connects to a new node, it tells that node which old revisions it still needs', async (t) => {
   await using cluster = await ready();
   using _hold = cluster.client.hold(0);
   await cluster.advance(100);
@@ -127,7 +130,7 @@ test('without a leader, a stale read goes to a voter, not to a new and possibly 
   t.like(cluster.requests, [{ node: 'n2' }]);
 });
 
-test('hasLivingMajority requires a majority of both the old and the new voters, and ignores other nodes', (t) => {
+test('during a membership change, hasLivingMajority is true only if majorities of both the old and the new voters are running', (t) => {
   const table = createMemberTable([...'abcde'].map((id, actor) => ({ id, actor })));
   let living = '';
   const incarnation = (actor: number): number => Number(living.includes('abcde'.charAt(actor)));

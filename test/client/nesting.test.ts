@@ -1,6 +1,7 @@
 /**
  * Tests that a transaction started inside another one is rejected with RAFT_INVALID_OPTION, that
- * merely concurrent ones are not, and that telling them apart is cheap.
+ * merely concurrent ones are not, and that telling them apart is cheap. Nesting is detected with a
+ * stack trace, which is expensive, so the client must avoid capturing one in the common case.
  */
 import test from 'ava';
 import fc from 'fast-check';

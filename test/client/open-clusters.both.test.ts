@@ -1,4 +1,7 @@
-/** Tests `connect()` without a port, which lets any thread find a cluster in the same process. */
+/**
+ * Tests `connect()` without arguments or with only options, which lets any thread find a cluster in
+ * the same process, without being passed a port from `cluster.port()`.
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

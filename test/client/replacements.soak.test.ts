@@ -1,6 +1,8 @@
 /**
  * Tests clients of a real cluster whose nodes are replaced one after another. Open operations are
- * the watches, scans, transactions, leases and locks of fixtures/open-work.ts.
+ * the watches, scans, transactions, leases and locks of fixtures/open-work.ts. A call is pinned if
+ * its `node` option names the node to use. `peek()` is a synchronous read from the nodes' shared
+ * memory.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -111,7 +113,7 @@ soak("a client's open operations survive 40 node replacements", (t) =>
 );
 
 soak(
-  'a new leader releases the lock of a thread that died before it joined, and no other lock',
+  'a lock whose thread died before the new leader joined the cluster is released, and other locks are kept',
   async (t) => {
     await using cluster = await createCluster({ ...usual, size: 1 });
     const own = await cluster.lock('own');

@@ -1,6 +1,7 @@
 /**
  * Tests how the client chooses a node, follows leader hints and avoids unresponsive nodes. A write
- * is pinned if its `node` option names the node to use.
+ * is pinned if its `node` option names the node to use. A leader hint is a node's message that
+ * tells a client which node is the leader.
  */
 import test from 'ava';
 import { isRegistration, reactions, ready, writes } from './conversation.js';
@@ -46,7 +47,7 @@ test('a client that cannot reach the leader waits only once, and then sends dire
   t.is(second.summary, 'done');
 });
 
-test('a node that responds again is used as the leader again, and only one batch probes it', async (t) => {
+test('an unresponsive leader is retried with only one request at a time, and is used normally once it responds again', async (t) => {
   await using cluster = await ready();
   cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
   void cluster.client.set('k', 1);
@@ -129,7 +130,7 @@ test('a write is retried elsewhere if its node is stopping, even if that node na
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
 });
 
-test("a leader hint from a follower does not override the leader's own claim", async (t) => {
+test("a follower's leader hint does not override the hint that the leader sent about itself", async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'not-leader', leader: 'n3' });
 
@@ -177,7 +178,7 @@ test('unresponsive nodes are retried if the only node that responds knows no lea
   t.is(call.summary, 'done');
 });
 
-test('the client resends an empty write with a serial number after a rejection', async (t) => {
+test('an empty setMany() with the once option is resent after a node has rejected it', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'no-leader' });
 

@@ -1,7 +1,7 @@
 /**
  * Tests what happens to a client's locks and leases when it is silent (disconnected from the nodes
  * by an injected fault), stalled (its thread does not run), or has its leases revoked. The nodes
- * are real and run in virtual time.
+ * are real and run in virtual time. A lock or lease has an abort signal that fires when it is lost.
  */
 import type { Lock } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
@@ -144,7 +144,7 @@ test('a client detects a disconnection that began and ended while its thread was
   t.deepEqual([short.signal.aborted, long.signal.aborted], [true, false]);
 });
 
-test("revoking a client's leases frees its lock before it is notified, and does not affect later locks", async (t) => {
+test("when a client's leases are revoked, its lock is free before the client is notified, and its later locks are unaffected", async (t) => {
   const { a, b, pass, finish, held } = await open();
   const lock = await finish(a.store.lock('job'));
 
@@ -192,17 +192,20 @@ soak(
   },
 );
 
-soak('all 10,000 locks of a client that never runs again are released', async (t) => {
-  const { a, pass, finish, held } = await open();
-  const locks: Lock[] = [];
-  while (locks.length < 10_000) {
-    const names = Array.from({ length: 100 }, (_, at) => `job ${locks.length + at}`);
-    locks.push(...(await finish(Promise.all(names.map((name) => a.store.lock(name))))));
-  }
+soak(
+  'if a client with 10,000 locks is disconnected and never runs again, all of its locks are released',
+  async (t) => {
+    const { a, pass, finish, held } = await open();
+    const locks: Lock[] = [];
+    while (locks.length < 10_000) {
+      const names = Array.from({ length: 100 }, (_, at) => `job ${locks.length + at}`);
+      locks.push(...(await finish(Promise.all(names.map((name) => a.store.lock(name))))));
+    }
 
-  a.setSilent(true);
-  a.stall();
-  await pass(15_000);
+    a.setSilent(true);
+    a.stall();
+    await pass(15_000);
 
-  t.deepEqual(await held(), []);
-});
+    t.deepEqual(await held(), []);
+  },
+);

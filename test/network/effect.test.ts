@@ -1,6 +1,8 @@
 /**
  * Tests the effects that a rule of the simulated network can have on frames (messages): drop,
- * delay, duplicate, reorder, corrupt and throttle.
+ * delay, duplicate, reorder, corrupt and throttle. A link is the one-way connection from one
+ * endpoint (a node or client) to another. Control frames are urgent messages such as heartbeats,
+ * and all other frames are data.
  */
 import test from 'ava';
 import type { Network } from '../../src/network/network.js';
@@ -106,7 +108,7 @@ test('a duplicate rule duplicates the configured fraction of frames', (t) => {
   t.true(Math.abs(network.totals().duplicated / 5_000 - 0.2) < 0.02);
 });
 
-test('each copy is delayed, corrupted and counted independently', (t) => {
+test('each duplicate of a frame is delayed, corrupted and counted independently', (t) => {
   const network = under(
     { kind: 'duplicate', copies: 50 },
     { kind: 'delay', delay: { kind: 'uniform', minMs: 0, maxMs: 10 } },
@@ -284,7 +286,7 @@ test('an idle throttled link accepts a frame that is larger than its queue', (t)
   t.is(network.nextDueMs(), 101);
 });
 
-test("a frame's transmission time comes before its propagation delay", (t) => {
+test('on a link with both a throttle and a delay, the delay starts once the frame has been transmitted', (t) => {
   const network = under({ kind: 'delay', delay: 5 }, { kind: 'throttle', bytesPerSecond: 10_000 });
 
   submitAll(network, [1, 2]);

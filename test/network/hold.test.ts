@@ -1,7 +1,11 @@
 /**
  * Tests how rules and partitions of the simulated network hold frames (messages) back, and later
- * deliver or drop them. Titles that cite chistributed cover behavior that must match that teaching
- * tool.
+ * deliver or drop them. A rule injects a fault into the frames that it matches, and releasing a
+ * rule or partition removes it. A partition either drops or holds the frames on the links (one-way
+ * connections) that it cuts.
+ *
+ * Titles that cite chistributed, a simulator for a university course, cover behavior that must
+ * match it (see docs/chistributed.md).
  */
 import test from 'ava';
 import { isolate, symmetric } from '../../src/network/partition.js';
@@ -164,7 +168,7 @@ test('a holding partition also holds frames in flight, which keep their original
   t.is(network.totals().held, 2);
 });
 
-test('frames caught in flight are inserted among the held frames in the order in which they were sent', (t) => {
+test('frames that a new partition holds in flight are ordered among the other held frames by their send time', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 20 }, between: { from: 'n1', to: 'n2' } });
   submitAll(network, [1, 1]);

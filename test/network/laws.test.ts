@@ -1,7 +1,9 @@
 /**
  * Tests properties of the simulated network that must hold for any random sequence of frames
- * (messages), rules and partitions, and tests that its random choices are reproducible. A link is
- * clean if nothing affects it and no frame is waiting on it.
+ * (messages), rules and partitions, and tests that its random choices are reproducible. A rule
+ * injects a fault, such as loss or delay, into the frames that it matches. A link is the one-way
+ * connection from one endpoint (a node or client) to another. It is clean if nothing affects it and
+ * no frame is waiting on it.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -225,7 +227,7 @@ test('held frames never exceed heldBytesMax', (t) => {
   );
 });
 
-test('the same seed and steps give the same verdicts and deliveries', (t) => {
+test('the same seed and steps drop, delay and deliver the same frames', (t) => {
   fc.assert(
     fc.property(anySteps, fc.integer(), (steps, seed) => {
       const [first, second] = [new Run(seed), new Run(seed)];

@@ -1,6 +1,11 @@
 /**
  * Tests the simulated `Network`: scheduling frames (messages), removing faults, limits, counters
- * and endpoints. A link is clean if no rule or partition affects it and no frame is waiting on it.
+ * and endpoints.
+ *
+ * A rule injects a fault, such as loss or delay, into the frames that it matches. It can also hold
+ * them until it is released, and so can a partition. A link is the one-way connection from one
+ * endpoint (a node or client) to another. It is clean if no rule or partition affects it and no
+ * frame is waiting on it.
  */
 import test from 'ava';
 import type { DropReason, NetworkFrame } from '../../src/network/link.js';
@@ -109,7 +114,7 @@ test('a delayed frame that is discarded or dropped no longer holds up the frames
   t.deepEqual(arrived(network, 0), [4]);
 });
 
-test('a frame that a partition caught but had no space to hold delays no later frame', (t) => {
+test('an in-flight frame that a holding partition drops for lack of space does not delay later frames', (t) => {
   const network = createNetwork({ heldFramesMax: 0 });
   network.install({ effect: { kind: 'delay', delay: 1_000 }, limit: 1 });
   submitAll(network, [1, 1]);
@@ -190,7 +195,7 @@ test('isClean() is true only if no rule or partition affects the link and no fra
   t.true(network.isClean('n2', 'n3'));
 });
 
-test('a link with a held frame is not clean, even after the rule has reached its limit', (t) => {
+test('a link with a held frame is not clean, even after the rule has matched its maximum number of frames', (t) => {
   const network = createNetwork();
   const rule = network.install({ effect: { kind: 'hold' }, limit: 1 });
   submitAll(network, [1, 1]);

@@ -1,7 +1,8 @@
 /**
  * Tests which links each shape of network partition cuts. As in Jepsen, a bridge is one node that
  * connects two otherwise separate halves, and in a majorities ring every node reaches a different
- * majority.
+ * majority. A link is the one-way connection from one endpoint (a node or client) to another.
+ * chistributed is a simulator for a university course, whose behavior balsa matches.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -96,7 +97,7 @@ test('halves() splits the nodes as evenly as possible, with the smaller half fir
   );
 });
 
-test('majority-minority cuts off as many nodes as possible while leaving a majority', (t) => {
+test("a 'majority-minority' partition cuts off as many nodes as possible while leaving a majority", (t) => {
   fc.assert(
     fc.property(sizes, fc.integer(), (size, seed) => {
       fc.pre(size > 2);

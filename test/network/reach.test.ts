@@ -1,6 +1,7 @@
 /**
  * Tests `cutOffClients()`, which determines the clients that network faults completely prevent from
- * reaching a working cluster.
+ * reaching a working cluster. A frame is a message, and a rule injects a fault into the frames that
+ * it matches.
  */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
@@ -68,7 +69,7 @@ for (const [what, faults, ids, down] of cases) {
   });
 }
 
-test('a drop rule with skip marks a link as blocked, and calls onChange, once the skipped frames have passed', (t) => {
+test('a drop rule that lets its first frames pass (skip) marks the link as blocked, and calls onChange, only once they have passed', (t) => {
   const seen: boolean[] = [];
   const onChange = (): void => void seen.push(network.isBlocked('a', 'n1'));
   const network: Network<undefined> = new Network({ nodes, clients, seed: 1, onChange });

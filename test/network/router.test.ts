@@ -1,7 +1,8 @@
 /**
  * Tests the `Router`, which applies network faults in a live cluster. Frames (messages) on a faulty
  * link take a detour through the router, while those on other links go directly. The router can
- * move to another thread at any time.
+ * move to another thread at any time, taking its state with it. The simulated `Network` serves as
+ * the reference model.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -101,7 +102,7 @@ function change(step, targets, ids) {
   }
 }
 
-test('a router that moves at random times delivers the same frames as the Network model, and handles only faulty links @slow', (t) => {
+test('a router that changes threads at random times delivers the same frames as the model, and handles only faulty links @slow', (t) => {
   fc.assert(
     fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, moves) => {
       const [stage, model, ids] = [new Stage(), new Network({ nodes, seed: 1 }), []];
@@ -131,7 +132,7 @@ test('a router that moves at random times delivers the same frames as the Networ
   );
 });
 
-test("frames that do not fit in the receiver's buffer are delivered in order once it has space, even after a move", (t) => {
+test("frames that do not fit in the receiver's buffer are delivered in order once it has space, even if the router changes threads", (t) => {
   const stage = new Stage(256);
   const sent = Array.from({ length: 20 }, (_, number) => number);
   stage.router.add(checkRule({ effect: { kind: 'delay', delay: 0 } }, ends));

@@ -1,6 +1,10 @@
 /**
- * Tests how a rule of the simulated network selects the frames (messages) that it affects, and how
- * rules are validated. A link is clean if nothing affects it.
+ * Tests how a rule of the simulated network, which injects a fault such as loss or delay, selects
+ * the frames (messages) that it affects, and how rules are validated. A rule's `skip` option lets
+ * the first matching frames pass, and `limit` is the number of frames that it affects.
+ *
+ * A link is the one-way connection from one endpoint (a node or client) to another. It is clean if
+ * nothing affects it. `link()` installs several kinds of fault in one call.
  */
 import test from 'ava';
 import type { Between, Effect, LinkOptions, Rule } from '../../src/network/rule.js';

@@ -1,6 +1,8 @@
 /**
  * Tests `isOneBatch()`, which checks that bytes from a client are exactly one well-formed batch of
- * commands. It must agree with the batch reader that nodes use to apply log entries.
+ * commands. It must agree with the batch reader that nodes use to apply log entries. A batch's
+ * header has the client's id and serial numbers, by which nodes recognize a retry. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import assert from 'node:assert/strict';
 import test from 'ava';

@@ -1,6 +1,8 @@
 /**
  * Tests the binary encoding of commands with `BatchWriter` and `BatchReader`. A log entry's payload
- * is a sequence of batches, and each batch contains commands from one client.
+ * is a sequence of batches, and each batch contains commands from one client. A batch's header has
+ * the client's id and serial numbers, by which nodes recognize a retry. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
  */
 import assert from 'node:assert/strict';
 import test from 'ava';

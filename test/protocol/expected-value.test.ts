@@ -1,4 +1,7 @@
-/** Tests how a conditional write compares the stored value with the expected value or its hash. */
+/**
+ * Tests how a conditional write compares the stored value with the expected value or its hash. A
+ * codec converts values to bytes, and `balsa` is the default one.
+ */
 import test from 'ava';
 import { hashOf, isExpected } from '../../src/protocol/expected-value.js';
 import { valueToBytes } from '../../src/protocol/value.js';
@@ -7,7 +10,7 @@ const earlier = Buffer.from('06ff0f3b22016149023a02', 'hex');
 const present = valueToBytes(new Map([['a', 1]]));
 const other = valueToBytes(new Map([['a', 2]]));
 
-test("a value in an earlier release's encoding matches only with the balsa codec, by bytes or by hash", (t) => {
+test("a value stored in an earlier release's encoding matches the expected value or its hash, but only with the balsa codec", (t) => {
   for (const isHash of [false, true]) {
     for (const isOfBalsa of [false, true]) {
       const expected = { bytes: isHash ? hashOf(present) : present, isHash, isOfBalsa };

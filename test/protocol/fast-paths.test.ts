@@ -1,4 +1,7 @@
-/** Tests that the optimized encoders and decoders give the same results as the general ones. */
+/**
+ * Tests that the optimized encoders and decoders give the same results as the general ones. An
+ * idempotency record is the stored result of a write that had an idempotency key (`once`).
+ */
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import fc from 'fast-check';
@@ -99,7 +102,7 @@ test('argumentsHashOf() returns the first 16 bytes of the SHA-256 hash, for argu
   }
 });
 
-test('storedSuccess() encodes idempotency records like storedRecord(), without sharing memory between them', (t) => {
+test('the optimized storedSuccess() encodes idempotency records like storedRecord(), and its results share no memory', (t) => {
   const records = [undefined, argumentsHashOf([0])].flatMap((fingerprint) =>
     [1, 2].flatMap((serial) =>
       [

@@ -1,7 +1,7 @@
 /**
  * Tests which objects the codecs store, and which they reject because storing them would silently
  * lose data. Hidden state is data that a codec cannot see, such as private fields, WeakMap entries
- * and closures.
+ * and closures. A codec converts values to bytes, and `balsa` is the default one.
  */
 import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
@@ -125,7 +125,7 @@ test('an instance without fields is stored if its getters only compute from fiel
   for (const value of instancesOf(filter)) t.deepEqual(copied(value), {});
 });
 
-test('an error is stored without the fields that are not data', (t) => {
+test('an error is stored without its fields that cannot be stored, such as functions and sockets', (t) => {
   const data = { status: 500, issues: [{ path: ['name'] }] };
   const handles = { retry() {}, response: new Response(''), request: { socket: new Socket() } };
   const error = Object.assign(new Error('failed'), handles, data);
@@ -162,7 +162,7 @@ test('the error for a rejected nested object gives its path, in every kind of co
   }
 });
 
-test('the json codec applies toJSON, and rejects what JSON would silently empty', (t) => {
+test('the json codec calls toJSON(), and rejects values such as a Map that JSON.stringify() would turn into {}', (t) => {
   const [instance] = instancesOf(hidden['private and public fields']);
   const emptied = [new Map([[1, 2]]), new Set([1]), /a/, new Error('x'), new ArrayBuffer(1)];
 
@@ -193,7 +193,7 @@ test('an error keeps its name, its message and its enumerable fields', (t) => {
   }
 });
 
-test('a subclass of DOMException with its own tag keeps its name and message', (t) => {
+test('a subclass of DOMException with its own Symbol.toStringTag keeps its name and message', (t) => {
   class Quota extends DOMException {}
   Object.defineProperty(Quota.prototype, Symbol.toStringTag, { value: 'QuotaExceededError' });
 

@@ -1,4 +1,8 @@
-/** Tests the binary encoding of the response to a batch, which has one outcome per command. */
+/**
+ * Tests the binary encoding of a node's response to a batch, which is a group of commands that a
+ * client sends in one request. The response has one outcome per command: a status code and an
+ * optional value.
+ */
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';

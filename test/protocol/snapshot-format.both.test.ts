@@ -1,6 +1,6 @@
 /**
  * Tests incremental snapshots of the state machine, which are produced one piece at a time while
- * further entries are applied.
+ * further entries are applied. `digest()` computes a hash of the state.
  */
 import assert from 'node:assert/strict';
 import test from 'ava';

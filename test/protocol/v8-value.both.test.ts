@@ -1,6 +1,7 @@
 /**
- * Tests reading and comparing values in V8's serialization format (tag 6), which releases with data
- * formats 1 and 2 stored.
+ * Tests reading and comparing values in V8's serialization format. Early releases (on-disk data
+ * formats 1 and 2) stored some values that way, marked with the tag byte 6, and balsa must still
+ * read them.
  */
 import assert from 'node:assert/strict';
 import { DefaultSerializer } from 'node:v8';
@@ -54,7 +55,7 @@ test('an error with a cause is decoded, whether Node.js 20 or a later version st
   }
 });
 
-test('a stored RegExp can be compared for cas, even if this Node.js version cannot compile it', (t) => {
+test('cas can compare a stored RegExp, even if this Node.js version cannot compile it', (t) => {
   // (?i:a), which needs Node.js 23.
   const bytes = stored('522206283f693a612900');
 
@@ -81,7 +82,7 @@ test('a V8-serialized array nested 1,000 levels deep equals its current encoding
   t.true(isSameValue(released(value), valueToBytes(value)));
 });
 
-test("long strings and lists are no larger in the current encoding than in V8's, so they still fit", (t) => {
+test("long strings and lists are no larger in the current encoding than in V8's, so they still fit within the size limit", (t) => {
   const numbers = Array.from({ length: 1_000 }, (_, i) => i * 1_000);
   const parts = ['é'.repeat(999), '雪'.repeat(999), numbers, { ...numbers }, numbers.map(String)];
 

@@ -51,7 +51,7 @@ test('each kind of value is encoded to the recorded bytes, and decoded back from
 });
 
 soak(
-  'plain data is encoded to the same bytes as with msgpackr, which data formats 1 and 2 used',
+  'plain data is encoded to the same bytes as with the msgpackr library, which early releases used',
   (t) => {
     const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
     const check = (part: unknown): void => {

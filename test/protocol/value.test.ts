@@ -1,7 +1,7 @@
 /**
  * Tests `encodeValue()` and `decodeValue()`: which values survive a round trip, which are rejected,
- * and that equal values have equal bytes. A "pitfall" is a numbered category of bugs in
- * docs/internals/mutation-tests.md.
+ * and that equal values have equal bytes. `cas` (compare-and-swap) compares values by their bytes.
+ * A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import assert from 'node:assert/strict';
 import test from 'ava';

@@ -1,8 +1,12 @@
 /**
  * Tests the leader lease, which lets a leader serve reads without contacting other nodes for as
  * long as no other leader can have been elected. Voters guarantee this by rejecting votes shortly
- * after they have received a heartbeat. A "pitfall" is a numbered category of bugs in
- * docs/internals/mutation-tests.md.
+ * after they have received a heartbeat.
+ *
+ * `leaderEnded()` reports to a node that a leader has stopped, which ends that guarantee. The lease
+ * requires the CheckQuorum option, and is shortened by `leaseDriftTicks` to allow for clock drift.
+ * In a leadership transfer, the leader sends TimeoutNow to make its successor start an election. A
+ * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import { seedsOf, trials } from '../support/seeds.js';
 import { sized, test } from '../support/soak.js';
@@ -67,7 +71,7 @@ for (const [mayHavePromised, votedFor] of [
   [false, 'n2'],
 ] as const) {
   const title = `a node that has just restarted votes for ${votedFor ?? 'nobody'}`;
-  test(`${title} if mayHavePromised (a lease to a leader) is ${mayHavePromised ?? 'omitted'}`, (t) => {
+  test(`${title} if mayHavePromised (whether a leader's lease may depend on it) is ${mayHavePromised ?? 'omitted'}`, (t) => {
     const node = follower({
       hardState: { currentTerm: 3 },
       checkQuorum: true,
@@ -99,7 +103,7 @@ for (const [title, endedTerm, votedFor] of [
   });
 }
 
-test('the successor of a stopped leader gets the vote of a node that is unaware of the stop', (t) => {
+test('when a leader has stopped, its successor gets the vote of a node that was not told about the stop', (t) => {
   const options = { hardState: { currentTerm: 3 }, checkQuorum: true, preVote: true };
   const successor = follower(options);
   const voter = follower({ ...options, id: 'n2' });
@@ -118,7 +122,7 @@ test('the successor of a stopped leader gets the vote of a node that is unaware 
   t.is(follows.raft.leaderId, 'n3');
 });
 
-test('a late report that a leader has stopped starts no campaign against its successor', (t) => {
+test('a late report that an earlier leader has stopped does not start an election against the current leader', (t) => {
   const node = follower({ hardState: { currentTerm: 4 } });
   node.step(heartbeat({ term: 4, from: 'n3' }));
 

@@ -1,6 +1,10 @@
 /**
  * Tests quiescence, in which an idle Raft cluster stops sending heartbeats and pauses its election
  * timers, and tests what wakes it up again.
+ *
+ * A caller is a client that waits for a response. The leader's lease is the time during which it
+ * may serve reads without contacting its followers, and `leaseReadIndex()` returns the index for
+ * such a read. A tick is the unit of time for a node's timers.
  */
 import test from 'ava';
 import { heartbeat, only, preVote } from './harness/messages.js';
@@ -112,7 +116,7 @@ test('a quiescent follower wakes up when another node requests a pre-vote', (t) 
   t.true(node.raft.dueTicks < Number.POSITIVE_INFINITY);
 });
 
-test('an active follower sleeps for at most one heartbeat interval, and a longer stall counts as only one', (t) => {
+test('a follower that is not quiescent sleeps for at most one heartbeat interval, and a longer stall advances its election timer by only that much', (t) => {
   const node = follower({ electionTicksMin: 10, electionTicksMax: 10, heartbeatTicks: 2 });
   node.step(heartbeat({ term: 1 }));
 

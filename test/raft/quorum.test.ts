@@ -1,6 +1,9 @@
 /**
  * Tests the quorum arithmetic for commits and elections, mostly by comparing it with naive
- * counting. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * counting. `quorumValue()` takes one number per node, such as its last stored index. In a joint
+ * configuration, which occurs during a membership change, a quorum needs a majority of both the old
+ * and the new voters. Learners do not vote. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -122,7 +125,7 @@ test('two quorums of one configuration always share a voter', (t) => {
   t.pass();
 });
 
-test('hasQuorumOfBits() agrees with hasQuorum(), including in joint configurations', (t) => {
+test('hasQuorumOfBits(), which takes bit masks, agrees with hasQuorum(), including in joint configurations', (t) => {
   const bitsOf = (some: readonly string[]): number =>
     some.reduce((bits, id) => bits | (1 << ids.indexOf(id)), 0);
   const outgoing = fc.oneof(fc.constant<string[]>([]), voters);

@@ -1,6 +1,8 @@
 /**
  * Tests ReadIndex, the protocol for linearizable reads. The leader confirms a batch of reads with
- * one round of heartbeats, and a follower asks the leader for the index to read at. Names in
+ * one round of heartbeats, and a follower asks the leader for the index to read at. A learner is a
+ * member that receives the log but does not vote. With CheckQuorum, a leader steps down if a
+ * majority stops responding. A lease lets a leader skip the heartbeats for a short time. Names in
  * parentheses are similar tests in other projects. A "pitfall" is a numbered category of bugs in
  * docs/internals/mutation-tests.md.
  */
@@ -354,7 +356,7 @@ test('an isolated leader aborts its read, while the new leader confirms reads at
   t.is(head.reads.get(fresh), head.raft.commitIndex);
 });
 
-test('a late response to a request from before a restart is ignored, even if that run had a higher incarnation number', (t) => {
+test("a late response to a request from before a restart is ignored, even if the node's restart counter (incarnation) was higher then", (t) => {
   const node = follower();
   const ask = (incarnation: number) => {
     node.crash();

@@ -1,7 +1,10 @@
 /**
  * Tests that the Raft core handles every kind of message in every role, that it throws an
- * `InvariantError` for impossible input, and the basics of `ready()` and `status()`. A "pitfall" is
- * a numbered category of bugs in docs/internals/mutation-tests.md.
+ * `InvariantError` for impossible input, and the basics of `ready()` and `status()`.
+ *
+ * `ready()` returns a batch of what the caller must store, send and apply. A pre-candidate is a
+ * node that checks whether it could win an election before it starts one. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { InvariantError, type Message, Raft } from '../../src/raft/index.js';
@@ -135,7 +138,7 @@ test('applied() throws for an uncommitted or earlier index, and compact() for on
   t.notThrows(() => node.raft.compact(1));
 });
 
-test('with CheckQuorum, campaign() does nothing while the node is in contact with a leader', (t) => {
+test('with the checkQuorum option, campaign() does nothing while the node is in contact with a leader', (t) => {
   const node = follower({ checkQuorum: true });
   node.step(append({ term: 1 }));
 

@@ -1,6 +1,8 @@
 /**
- * Tests that membership changes (§6, and chapter 4 of the dissertation) produce the annotated
- * message transcripts in docs/transcripts/. `harness/scenario.ts` explains how to update them.
+ * Tests that membership changes (§6, and chapter 4 of Ongaro's dissertation on Raft) produce the
+ * annotated message transcripts in docs/transcripts/. `harness/scenario.ts` explains how to update
+ * them. Each scenario is a scripted run of a few Raft nodes, and its transcript lists every message
+ * that they exchange.
  */
 import { addLearner, carries, promote, remove } from './harness/members.js';
 import { basic, scenario } from './harness/scenario.js';

@@ -1,6 +1,8 @@
 /**
- * Tests that InstallSnapshot (§7, and chapter 5 of the dissertation) produces the annotated message
- * transcripts in docs/transcripts/. `harness/scenario.ts` explains how to update them.
+ * Tests that InstallSnapshot (§7, and chapter 5 of Ongaro's dissertation on Raft) produces the
+ * annotated message transcripts in docs/transcripts/. `harness/scenario.ts` explains how to update
+ * them. Each scenario is a scripted run of a few Raft nodes, and its transcript lists every message
+ * that they exchange.
  */
 import type { Conversation } from './harness/conversation.js';
 import { promote, remove } from './harness/members.js';

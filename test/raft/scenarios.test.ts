@@ -1,6 +1,7 @@
 /**
  * Tests that elections, replication and reads produce the annotated message transcripts in
- * docs/transcripts/. `harness/scenario.ts` explains how to update them.
+ * docs/transcripts/. `harness/scenario.ts` explains how to update them. Each scenario is a scripted
+ * run of a few Raft nodes, and its transcript lists every message that they exchange.
  */
 import { Conversation } from './harness/conversation.js';
 import { basic, scenario } from './harness/scenario.js';

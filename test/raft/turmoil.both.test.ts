@@ -3,6 +3,9 @@
  * message delivery, `harness/invariants.ts` checks that each term has at most one leader, that Log
  * Matching and Leader Completeness hold, that committed entries are on a majority of disks and
  * never change, and that votes, terms, commit indexes and match indexes never regress.
+ *
+ * A cluster converges when it has one leader and equal logs. A learner is a member that does not
+ * vote. Project names in parentheses refer to similar tests in those projects.
  */
 import test from 'ava';
 import fc from 'fast-check';

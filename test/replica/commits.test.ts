@@ -1,7 +1,10 @@
 /**
- * Tests how a leader admits client batches when memory or disk is full, and how it packs batches
- * into log entries. A "commit" here is an atomic group of commands, and a batch can contain
- * several.
+ * Tests which client writes a leader accepts when memory or disk is full, and how it packs batches
+ * into log entries. A batch is a group of commands that a client sends in one request. It can
+ * contain several atomic writes, which the code calls commits.
+ *
+ * Reserved space is space beyond the store's limit that cleanup work may use. A move is an atomic
+ * operation that renames the first keys under one prefix to another prefix.
  */
 import test from 'ava';
 import { outcomeName } from '../../src/protocol/outcome.js';
@@ -65,7 +68,7 @@ test('a batch that contains a move is the last batch in its log entry', (t) => {
   t.true(proposals.isFull);
 });
 
-test('a batch that copies stored values is the last batch in its log entry, and the copied bytes are counted', (t) => {
+test('a batch with expire(), which copies stored values, is the last batch in its log entry, and the copied bytes are counted', (t) => {
   const proposals = new Proposals(2 ** 20);
   const machine = new StateMachine();
   const expire = { kind: 'expire', key: 'a', args: [1_000] };

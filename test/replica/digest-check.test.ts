@@ -1,7 +1,10 @@
 /**
- * Tests the background corruption check, in which each node computes a digest of its state at the
- * same log index. The digest is computed one piece at a time, so that it delays writes as little as
- * possible.
+ * Tests the background corruption check, in which each node computes a digest (hash) of its state
+ * at the same log index. The digest is computed one piece at a time, so that it delays writes as
+ * little as possible.
+ *
+ * While a check runs, the store must keep the old versions of overwritten keys (its history), so
+ * writes are paused if they get too far ahead. Checks repeat at a configured interval.
  */
 import test from 'ava';
 import { nodeBounds } from '../../src/replica/bounds.js';
@@ -136,7 +139,7 @@ test('a busy node spreads a digest check evenly, and finishes it before writes w
   t.is(Math.max(...counts), 8);
 });
 
-test('under a light load, a digest check finishes within half a second or half an interval', (t) => {
+test('under a light load, a digest check finishes within half a second, or half the interval between checks if that is shorter', (t) => {
   t.is(piecesPerTick({ bytesPerTick: 100 }).length, 50);
   t.is(piecesPerTick({ bytesPerTick: 100, intervalMs: 400 }).length, 20);
 });

@@ -1,6 +1,6 @@
 /**
  * Tests `GaugeBoard`, which publishes a node's status (role, term, indexes and counters) in shared
- * memory.
+ * memory. Each of these values is a gauge.
  */
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';

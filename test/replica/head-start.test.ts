@@ -1,6 +1,6 @@
 /**
  * Tests that after a restart, a follower with a long log briefly delays replaying it, so that the
- * new leader can replay its own log first.
+ * new leader can replay its own log first. A tick is the unit of time for a node's timers.
  */
 import test from 'ava';
 import { Applier } from '../../src/replica/applier.js';

@@ -1,4 +1,7 @@
-/** Tests how often a node reminds its clients which node is the leader. */
+/**
+ * Tests how often a node reminds its clients which node is the leader. A tick is the unit of time
+ * for a node's timers.
+ */
 import test from 'ava';
 import { LeaderHints } from '../../src/replica/leader-hint.js';
 

@@ -1,6 +1,7 @@
 /**
  * Tests when the leader revokes a lease that belongs to a client, depending on whether it knows
- * that the client is connected.
+ * that the client is connected. A leader may see a lease in the log before it learns of the
+ * client's connection. A tick is the unit of time for a node's timers.
  */
 import test from 'ava';
 import { BatchReader } from '../../src/protocol/batch-reader.js';
@@ -41,7 +42,7 @@ function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: numbe
   return { expiry, revoked };
 }
 
-test('a lease is kept if the leader learns that its client is connected only after it sees the lease', (t) => {
+test('a lease is kept if the leader first sees the lease, and learns shortly afterwards that its client is connected', (t) => {
   const { expiry, revoked } = open();
   expiry.handleClientConnected(actor, 1);
   expiry.handleClientDisconnected(actor);

@@ -55,7 +55,7 @@ test('a key keeps its expiry time when the leader crashes', (t) => {
   t.true(rounds >= ttlMs - 5 && rounds < ttlMs + 15, `${rounds}`);
 });
 
-test('after a stall, a leader deletes expired keys before it responds to a read', (t) => {
+test('after its thread has stalled, a leader deletes expired keys before it responds to a read', (t) => {
   const fleet = new Fleet();
   const { id } = fleet.elect();
   fleet.answer(fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
@@ -154,7 +154,7 @@ test('after the cluster is reopened, the lease of a thread from the earlier run 
   t.true(roundsUntilEmpty(fleet) < ttlMs);
 });
 
-test('a request to retain old revisions is ignored if it arrives after its client has disconnected', (t) => {
+test("a client's request to keep old revisions is ignored if it arrives after the client has disconnected", (t) => {
   const fleet = new Fleet();
   const { id, replica } = fleet.elect();
   const hold = (serial: number): void => {

@@ -1,8 +1,10 @@
 /**
- * Tests a replica's main paths: writes, forwarding, reads, restarts and log trimming. The nodes run
- * in one thread with manual time (see fleet.ts). In each loop iteration, a node drains its mailbox
- * and then flushes its output. The response 'in-doubt' means that a write's outcome is unknown. A
- * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * Tests how a replica (one node's Raft core, storage and state machine) handles writes, reads,
+ * restarts and log trimming, with manual time (see fleet.ts). In each loop iteration, a node drains
+ * (reads) its mailbox and then sends its output. A tick is its unit of time, a checkpoint is a
+ * snapshot that lets it trim its log, and 'in-doubt' means that a write's outcome is unknown. A
+ * lease read relies on timing to prove leadership. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { op } from '../../src/protocol/command.js';
@@ -73,7 +75,7 @@ test('a follower sends its acknowledgement before it runs storage maintenance, i
   t.true(replica.dueTicks > 1);
 });
 
-test('a follower whose sync is still pending after a tick wakes up again at the next tick', (t) => {
+test('a follower whose disk sync is still pending after a tick wakes up again at the next tick', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const { storage, replica, raft } = follower(fleet);
@@ -104,7 +106,7 @@ test('a read on a follower is served without waiting for a tick, even if its own
   t.like(fleet.answers.get(read), { kind: 'values', values: [2] });
 });
 
-test('the response to a forwarded write wakes its follower, even the slower one', (t) => {
+test('the response to a forwarded write wakes the follower that forwarded it, whichever that is', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 0));
@@ -138,7 +140,7 @@ test('whether a checkpoint is due is checked on the next tick, not after every s
   t.is(looks, 1);
 });
 
-test('the batches from one mailbox drain become one entry, and each gets its own response', (t) => {
+test('client requests from one mailbox drain become one entry, and each gets its own response', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
 
@@ -391,7 +393,7 @@ test('a lease read is served immediately while the lease is valid, and waits oth
   t.false(fleet.answers.get(request)?.kind === 'values');
 });
 
-test('a response that is larger than a frame is delivered in several parts', (t) => {
+test('a response that is too large for one message is delivered in several parts', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const keys = Array.from({ length: 4 }, (_, at) => `k${at}`);
@@ -405,7 +407,7 @@ test('a response that is larger than a frame is delivered in several parts', (t)
   );
 });
 
-test("responses that do not fit in the client's ring buffer are all delivered as the client reads", (t) => {
+test("responses that do not fit in the client's message buffer are all delivered as the client reads", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'big', 'x'.repeat(60_000)));
@@ -481,7 +483,7 @@ test('restarted nodes recover their state from the snapshot and the log, and app
   t.deepEqual(read.kind === 'values' && read.values, [200, 1]);
 });
 
-test('pitfall 41: a restarted node does not receive messages sent to its previous incarnation', (t) => {
+test('pitfall 41: a restarted node does not receive messages that were sent before its restart', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const node = follower(fleet);

@@ -1,6 +1,7 @@
 /**
  * Tests `RevisionTimeline`, a ring buffer that maps a past time to the store's revision at that
- * time. It must never return a later revision.
+ * time. It must never return a later revision. A node records its revision at the start of each
+ * iteration of its event loop.
  */
 import test from 'ava';
 import { allocateTimeline, RevisionTimeline } from '../../src/replica/node/revision-timeline.js';

@@ -1,6 +1,7 @@
 /**
  * Tests that TTLs, leases and election timers stay correct when a node's thread stalls after it has
- * read the clock, but before it reads its mailbox.
+ * read the clock, but before it reads its mailbox. A lease here is the leader lease: the time
+ * during which a leader may serve reads without contacting its followers.
  */
 import test from 'ava';
 import { Timekeeper } from '../../src/replica/node/timekeeper.js';

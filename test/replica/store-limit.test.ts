@@ -1,6 +1,8 @@
 /**
  * Tests which data counts toward the store's size limit when that limit is derived from the
- * available memory. The floor is the size that the store may always reach.
+ * available memory. The floor is the size that the store may always reach. Custom state machines
+ * use the same memory as the keys. So do idempotency records, the stored results of calls that had
+ * an idempotency key (`once`).
  */
 import test from 'ava';
 import { StoreLimit } from '../../src/replica/store-limit.js';

@@ -1,6 +1,8 @@
 /**
  * Tests when a leader warns that idempotency records are filling the store. The tests use stubs,
- * because real stores of this size are too large to build.
+ * because real stores of this size are too large to build. An idempotency record is the stored
+ * result of a write that had an idempotency key (`once`). The records of `submit()`, which sends a
+ * command to a custom state machine, have a separate allowance of space.
  */
 import test from 'ava';
 import { UsageMonitor } from '../../src/replica/usage-monitor.js';
@@ -36,7 +38,7 @@ function reportOf({ writes = 0, commands = 0, otherKeys = 0, otherBytes = 0, mac
   return notices.find(({ kind }) => kind === 'once-records')?.countMax;
 }
 
-test('the warning is sent when idempotency records use half of the keys that other data leaves free', (t) => {
+test('the warning is sent when idempotency records use half of the key limit that remains after other data', (t) => {
   t.is(reportOf({ writes: keysMax / 2 - 1 }), undefined);
   t.is(reportOf({ writes: keysMax / 2 }), keysMax);
   t.is(reportOf({ commands: keysMax / 4, otherKeys: keysMax / 2 }), keysMax / 2);

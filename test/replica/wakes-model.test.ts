@@ -1,6 +1,7 @@
 /**
  * Tests which follower threads a leader wakes, by comparing random loop iterations with a model. To
- * save CPU, a small message immediately wakes only the followers that a quorum needs.
+ * save CPU, a small message immediately wakes only the followers that a quorum needs. The other
+ * followers read the message later. A tick is the unit of time for a node's timers.
  */
 import { equal } from 'node:assert/strict';
 import test from 'ava';
@@ -118,7 +119,7 @@ class Run {
   }
 }
 
-test('a leader wakes a quorum immediately, and the other followers once per tick, by the next tick at the latest', (t) => {
+test('a leader wakes the followers for a quorum immediately, and the others at most once per tick and by the next tick', (t) => {
   const reasons = new Set<string>();
 
   for (let seed = 1; seed <= 30; seed += 1) {

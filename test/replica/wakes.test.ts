@@ -1,6 +1,7 @@
 /**
  * Tests which follower threads a leader wakes when it sends a message. To save CPU, a small message
- * immediately wakes only the fastest followers that complete a majority.
+ * immediately wakes only the fastest followers that complete a majority. The other followers read
+ * the message at the leader's next tick, which is the unit of time for its timers.
  */
 import test from 'ava';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
@@ -59,7 +60,7 @@ test('after an idle period, a write wakes the remaining followers when it is com
   t.deepEqual(woken, [3]);
 });
 
-test('if a majority is late at a tick, all followers are woken until some have responded', (t) => {
+test('if an entry is still uncommitted at the next tick, the leader wakes all followers until enough of them have responded', (t) => {
   const { wakes, raft } = wakesOf(3);
   wakes.recordResponse(2);
   t.true(wakes.deferWake(heartbeat, 3));

@@ -1,6 +1,7 @@
 /**
  * Tests the server side of watches on one node: finding the watches that match a change, and
- * limiting the work per loop iteration.
+ * limiting the work per loop iteration. The node sends changes to a client in messages called
+ * reports.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -106,7 +107,7 @@ test('the watches of a disconnected client are removed 1,000 per loop iteration'
   ]);
 });
 
-test('malformed watch and hold frames are ignored', (t) => {
+test('malformed requests to watch keys or to keep old revisions are ignored', (t) => {
   const watcher = new Watcher(new StateMachine());
   const part = Buffer.alloc(24 + 30, 0xff).fill(0, 0, 24);
   part.writeUInt32LE(3, 16);

@@ -86,7 +86,7 @@ test('a leader that is deposed while it holds a write back rejects the write wit
   t.like(fleet.answer(fleet.get(fleet.elect().id, ['held'])), { values: [undefined] });
 });
 
-test('seal() appends a write that was held back, so nothing is appended after the log is sealed', (t) => {
+test('seal(), which stops a closing node from accepting writes, first appends a write that was held back', (t) => {
   const { fleet, leader } = settled();
   const request = fleet.set(leader.id, 'held', 1);
   iterate(leader, { holdsWrites: true });
@@ -164,12 +164,12 @@ async function meanLatencyMs(load: Load, { mayHold = true } = {}): Promise<numbe
   return latencies.reduce((sum, ms) => sum + ms) / latencies.length;
 }
 
-test('under a steady load, a write to nearby nodes takes less than two syncs', async (t) => {
+test('under a steady load and with short network delays, the mean write latency is less than the time of two syncs', async (t) => {
   // The minimum is one sync and four delays. A write also waits for half of the previous commit.
   t.true((await meanLatencyMs({ syncMs: 10, delayMs: 0.5, writesPerSync: 4 })) < 20);
 });
 
-test('a leader holds writes again soon after its followers were slow for a moment', async (t) => {
+test("after the followers' disks were slow for a moment, the mean write latency returns to less than two syncs", async (t) => {
   const load = { syncMs: 10, delayMs: 0.5, writesPerSync: 4, hasSlowMoment: true };
 
   t.true((await meanLatencyMs(load)) < 20);

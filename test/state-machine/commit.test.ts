@@ -1,6 +1,7 @@
 /**
  * Tests atomic groups of commands ("commits") in the state machine, including malformed ones that
- * no real client sends.
+ * no real client sends. A commit is applied only if its checks pass. The state machine can pause in
+ * the middle of a commit, so that it does not block its node.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -13,7 +14,7 @@ import { snapshotOf } from '../protocol/snapshots.js';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 
-test('a range check passes unless a key in the range was added, changed or deleted', (t) => {
+test('a check of a key range passes unless a key in that range was added, changed or deleted', (t) => {
   const changes = [
     [[], 'ok'],
     [[set('c', 1), set('a', 1)], 'ok'],

@@ -1,7 +1,8 @@
 /**
- * Tests how a node replays a snapshot import from a log of 0.7.0 or earlier. An import arrives in
- * parts (`stage`), and then replaces the state (`adopt`). `releases/stored-files.both.test.ts` opens
- * real logs with imports.
+ * Tests how a node replays an import, which replaces the store's contents with a backup, from a log
+ * that release 0.7.0 or earlier wrote. An import arrives in parts, which are staged (`stage`), and
+ * then replaces the state (`adopt`). `releases/stored-files.both.test.ts` opens real logs with
+ * imports.
  */
 import test from 'ava';
 import { EncodedValue } from '../../src/protocol/value.js';

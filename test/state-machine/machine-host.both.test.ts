@@ -1,7 +1,13 @@
 /**
  * Tests how a node runs custom state machines: deduplicating retried commands, errors, queries, the
- * deterministic context (time and random numbers), and snapshots. A "pitfall" is a numbered
- * category of bugs in docs/internals/mutation-tests.md.
+ * deterministic context (time and random numbers), and snapshots.
+ *
+ * A node caches each result in the client's session until the client acknowledges it, so that a
+ * retry gets the same result. The response 'result-lost' means that a command was applied but its
+ * result could not be kept. A digest is a hash of a node's state, which nodes compare to detect
+ * divergence. A data format is a numbered version of the on-disk layout (see
+ * docs/compatibility.md). A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import { Prng } from '../../src/base/prng.js';
 import type { Machine, MachineContext } from '../../src/protocol/custom-machine.js';

@@ -114,7 +114,7 @@ test('gets, range reads and watches match the model at every revision since the 
   );
 });
 
-test('replicas have the same state at every index, even if one skips responses or is restored from snapshots (pitfalls 25, 34) @slow', (t) => {
+test('replicas have the same state at every index, even if one produces no responses or is restored from snapshots (pitfalls 25, 34) @slow', (t) => {
   const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
   const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
     const answering = new StateMachine(limits);

@@ -1,6 +1,7 @@
 /**
  * Tests the state machine's move command, which moves the first keys under one prefix to another
- * prefix. `model.both.test.ts` also compares it with a model.
+ * prefix. `model.both.test.ts` also compares it with a model. Deleted keys stay in the key index
+ * until their history is compacted, so a move has to skip over them.
  */
 import fc from 'fast-check';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
@@ -24,7 +25,7 @@ const deleteBetween = (start: number, end: number) => {
   return { kind: 'deleteSpan', key: `a/${nameOf(start)}`, end: `a/${nameOf(end)}`, args: [] };
 };
 
-test('a move scans leading deleted keys over several loop iterations, and the next move skips them', (t) => {
+test('a move that must skip many deleted keys takes several loop iterations, and the next move does not scan them again', (t) => {
   const { machine, run } = filled(10_000);
   run(deleteBetween(0, 9_990));
   const turnsOfMove = (index: number): number => {

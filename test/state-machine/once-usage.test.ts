@@ -1,6 +1,8 @@
 /**
  * Tests that the store tracks the space used by idempotency records (from the `once` option), and
- * mentions it in the error when the store is full.
+ * mentions it in the error when the store is full. Such a record is the stored result of a write,
+ * which a duplicate request receives. A data format is a numbered version of the on-disk layout
+ * (see docs/compatibility.md).
  */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
@@ -66,6 +68,6 @@ test('the error at the key limit mentions idempotency records if they are at lea
   t.notRegex(refusal({ records: 1, rules: 5 }), /once/);
 });
 
-test('the error for an entry in data format 4 does not mention idempotency records, as in that release', (t) => {
+test('when a log entry in data format 4 is replayed, the error does not mention idempotency records, as in the release that wrote it', (t) => {
   t.notRegex(refusal({ records: 20, rules: 4 }), /once/);
 });

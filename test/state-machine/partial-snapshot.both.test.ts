@@ -123,7 +123,7 @@ function afterEachStore({ records: { memory } }: StateMachine, look: () => void)
   return { [Symbol.dispose]: () => void Object.assign(Atomics, plain) };
 }
 
-test('a partial snapshot stays recoverable if the thread is killed after any memory write, even while keys move @slow', (t) => {
+test('a partial snapshot stays recoverable if the thread is killed after any memory write, even while the hash table is resized @slow', (t) => {
   const { machine, write, save } = store({ historyBytes: 0 });
   write([...named('k', 120), ...named('gone', 30)].map((name) => set(name, name)));
   const older = save();

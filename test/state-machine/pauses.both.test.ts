@@ -1,6 +1,8 @@
 /**
  * Tests that an entry that changes many keys is applied over several iterations of the node's loop,
- * pausing in between, and that readers see either all of its changes or none.
+ * pausing in between, and that readers see either all of its changes or none. Other large tasks are
+ * split up in the same way. A session caches a client's responses in case it retries. A digest is a
+ * hash of a node's state, which nodes compare to detect divergence.
  */
 import fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';

@@ -1,6 +1,8 @@
 /**
  * Tests reserved space, which lets an atomic write (a "commit") that sets `reserveBytes` grow a
- * full store by up to that many bytes.
+ * full store by up to that many bytes. This lets cleanup work, such as finishing a job, proceed in
+ * a full store. The store as a whole has a limited amount of reserved space. A data format is a
+ * numbered version of the on-disk layout (see docs/compatibility.md).
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -55,7 +57,7 @@ test('a full store accepts a commit if its reserveBytes covers its growth, and r
   fc.assert(property, { numRuns: trials(60, 3_000) });
 });
 
-test('a commit that the leader admitted only because of its reserveBytes must stay within them', (t) => {
+test('a commit that the leader accepted only because it set reserveBytes is not applied if it needs more than that', (t) => {
   const isDone = (reserveBytes: number): boolean => {
     const machine = new StateMachine();
     const payload = payloadOf([{ commands: commit(reserveBytes, set('k', 'x'.repeat(50))) }]);
@@ -152,7 +154,7 @@ test('used reserved space is not replenished by a new leader, a lower limit or a
   t.deepEqual([add(2 * kibi), add(100)], ['full', 'ok']);
 });
 
-test('a store above its limit cannot reuse the space that it has freed', (t) => {
+test('in a store that is still above its limit, deleting keys does not increase the reserved space', (t) => {
   const { run, add } = storeOf(kibi);
 
   run(del('a'), del('b'));
@@ -179,7 +181,7 @@ test('in a log of data format 6, each call has its own reserved space', (t) => {
   t.deepEqual([add(mebi - 100), add(mebi - 100), lease()], ['ok', 'ok', 'done']);
 });
 
-test('a final ordinary write that overshoots the limit with many short keys uses no reserved space', (t) => {
+test('an ordinary write of many short keys that takes the store just past its limit does not use up reserved space', (t) => {
   for (const availableBytes of [50, 127, 128]) {
     const { run, add, size } = storeOf(8 * mebi);
     run(limit(size() + availableBytes));

@@ -1,6 +1,9 @@
 /**
  * Tests that replaying a stored log gives the same responses in every later release. The "rules"
- * are the version of the state machine's behavior, numbered like the data formats.
+ * are the version of the state machine's behavior, numbered like the data formats (the versions of
+ * the on-disk layout, see docs/compatibility.md). A batch is a group of commands from one client,
+ * and a node defers it, instead of applying it, if its response cannot be cached. Newer commands
+ * are those that a client of a later release may have added to an older log.
  *
  * If a test here fails, do not update its expected hash. Instead, raise `currentRules`
  * (`src/state-machine/settings.ts`), and apply the new behavior only to entries with the new rules.
@@ -145,7 +148,7 @@ test('incrementing 2^53 is rounded in a log in data format 7, and rejected in la
   t.deepEqual(outcomes, ['ok', 'not-number']);
 });
 
-test('a newer command is rejected in an old log until this release writes its first entry, but skip always works', (t) => {
+test("in an old log, a newer command other than 'skip' is rejected until this release has written its first entry", (t) => {
   const machine = new StateMachine({}, { replayFormat: 3 });
   const begin = { ...clock('run'), value: { ...limits, rules: currentRules, machines: [] } };
   const last = Object.keys(op).at(-1);

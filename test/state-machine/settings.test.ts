@@ -1,6 +1,9 @@
 /**
  * Tests that the state machine takes its settings from the log and from snapshots, not from local
- * options, and tests background digests with custom state machines.
+ * options, and tests background digests with custom state machines. The settings include limits
+ * such as `sessionsMax`, the number of client sessions kept for recognizing retries. A digest is a
+ * hash of a node's state, which nodes compare to detect divergence. A data format is a numbered
+ * version of the on-disk layout (see docs/compatibility.md).
  */
 import test from 'ava';
 import { MachineHost } from '../../src/state-machine/machine-host.js';

@@ -1,6 +1,6 @@
 /**
- * Tests reading and removing the membership in a snapshot's header, when the snapshot arrives in
- * parts of any size.
+ * Tests reading and removing the membership (the list of the cluster's nodes) in a snapshot's
+ * header, when the snapshot arrives in parts of any size.
  */
 import test from 'ava';
 import { valuePieces } from '../../src/protocol/snapshot-format.js';

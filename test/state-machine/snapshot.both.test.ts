@@ -1,7 +1,8 @@
 /**
  * Tests that snapshots of the state machine preserve its keys, history and sessions, and that its
- * digest detects any difference in state. A "pitfall" is a numbered category of bugs in
- * docs/internals/mutation-tests.md.
+ * digest detects any difference in state. The history is the old versions of keys. A session caches
+ * a client's responses, so that a retried write is applied only once. The digest is a hash of the
+ * state. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -1,7 +1,10 @@
 /**
  * Tests the basics of the store's state machine: applying batches of commands, deduplicating
- * retries through client sessions, conditional writes, the key limit and reads. A "pitfall" is a
- * numbered category of bugs in docs/internals/mutation-tests.md.
+ * retries through client sessions, conditional writes, the key limit and reads. A batch is a group
+ * of commands that a client sends in one request. A session is the nodes' record of one client's
+ * recent writes, each with a serial number, which lets them recognize a retry instead of applying
+ * it twice. An outcome is the status code of one command. A "pitfall" is a numbered category of
+ * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { isRaftError } from '../../src/base/errors.js';
@@ -47,7 +50,7 @@ function withClient(options: object = {}): StateMachine {
   return machine;
 }
 
-test("a session's write is applied once, and writes with an unknown, expired or acknowledged serial are not applied", (t) => {
+test('a write is applied once, and not at all if its session is unknown or expired, or its serial number was already acknowledged', (t) => {
   const machine = withClient({ sessionsMax: 2 });
   const ofClient = (
     clientId: number,
@@ -147,7 +150,7 @@ test('cas distinguishes an empty value from a missing key', (t) => {
   t.deepEqual(outcomes(machine, 3, { commands: [cas('k', empty)] }), ['ok']);
 });
 
-test("the end of the last run is recorded by the state machine's clock, not by the wall clock", (t) => {
+test("when the store is reopened, the time at which it last ran is recorded by the state machine's clock, not by the wall clock", (t) => {
   const machine = new StateMachine();
   const wallClockMs = Date.UTC(2027, 0, 1);
   apply(machine, 1, { timeMs: 1_000, commands: [clock('first', 1_000, wallClockMs)] });
@@ -158,7 +161,7 @@ test("the end of the last run is recorded by the state machine's clock, not by t
   t.deepEqual(machine.lastRun, { endMs: 2_000, revision: machine.revision });
 });
 
-test('restoring a backup again later starts at a higher revision, so that no revision is reused', (t) => {
+test('restoring the same backup a second time starts at a higher revision, so that no revision is reused', (t) => {
   const revisionAt = (wallClockMs: number): number => {
     const machine = new StateMachine();
     const { payload, index, term } = skipEntry({ index: 0, term: 1 }, wallClockMs);

@@ -1,6 +1,7 @@
 /**
  * Tests the usage hint that a full store adds to its error, which says what kind of data is taking
- * up the space.
+ * up the space. The hint recognizes the keys of job queues, and is estimated from a sample of the
+ * keys.
  */
 import { ResponseReader } from '../../src/protocol/response.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
@@ -117,7 +118,7 @@ test('at the key limit, the hint is based on the number of keys instead of their
   t.regex(store.note(2 ** 30), /^About 90% .* failed jobs(?!.*big)/);
 });
 
-test('a usage hint shows only the first segment of a key, and only if it is text', (t) => {
+test('a usage hint shows only the first path segment of a key, and only if it is short, printable text', (t) => {
   const noteOn = (keyOf) => new Filled([keyOf, 10, 100]).note();
   const binary = (at) => Buffer.from(`\xff\xfe/${at}`, 'latin1');
 

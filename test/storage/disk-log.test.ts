@@ -1,6 +1,6 @@
 /**
  * Tests the on-disk log when its older entries are no longer cached in memory and must be read from
- * the segment files.
+ * the segment files that the log is divided into.
  */
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
@@ -87,7 +87,7 @@ test('reading an old entry whose segment file was deleted throws RAFT_STORAGE_LO
   t.throws(() => storage.log.payload(1), { code: 'RAFT_STORAGE_LOST' });
 });
 
-test("with logGrows, the log's capacity grows with the snapshot size and is kept after a restart", (t) => {
+test("with the logGrows option, the log's capacity grows with the snapshot size and is kept after a restart", (t) => {
   const rooms = [true, false].map((logGrows) => {
     const { storage, open } = opened({ logGrows });
     saveSnapshot(storage, { index: 1, term: 1, bytes: new Uint8Array(2 ** 20) });

@@ -1,7 +1,9 @@
 /**
  * Tests the on-disk storage with injected disk faults other than power loss. It must never return
  * wrong data, and after a failure it must not acknowledge anything more. Also runs the conformance
- * suite on a disk that stalls.
+ * suite on a disk that stalls. The conformance suite (`conformance.ts`) checks how any storage must
+ * save and recover terms, votes, log entries and snapshots. A segment is one of the files that the
+ * log is divided into.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -213,7 +215,7 @@ test('after a failed sync, the restarted storage writes the data again instead o
   t.is(openFileStorage({ ...options, fileSystem: disk }).log.lastIndex, lastIndex);
 });
 
-test('a full disk while creating the next segment gives a clear ENOSPC error, and the log can still be opened', (t) => {
+test('if the disk is full when the next segment is created, the error names ENOSPC, and the log can still be opened', (t) => {
   const disk = new SimulatedDisk();
   const fileSystem = faultyOver(disk, {});
   const roomy = { ...options, logBytesMax: 65_536, entriesMax: 1_024 };

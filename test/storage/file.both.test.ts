@@ -1,4 +1,8 @@
-/** Tests the on-disk storage on the real file system, mainly by running the conformance suite. */
+/**
+ * Tests the on-disk storage on the real file system. Most tests come from the conformance suite
+ * (`conformance.ts`), which checks how any storage must save and recover terms, votes, log entries
+ * and snapshots.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -53,7 +57,7 @@ testConformance('file', (limits) => {
   };
 });
 
-test('sync() throws RAFT_STORAGE_LOST if the files were deleted, even right after a maintenance check', (t) => {
+test('sync() throws RAFT_STORAGE_LOST if the files were deleted, even if the periodic check has just found them in place', (t) => {
   const directory = join(root, 'removed');
   const storage = openFileStorage({ directory, directoryId: 7, nowMs: () => 1_000 });
   t.teardown(() => storage.abandon());

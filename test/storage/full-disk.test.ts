@@ -1,6 +1,7 @@
 /**
- * Tests the on-disk log on a full or nearly full disk. The log preallocates its next segment (the
- * spare segment) and keeps a ballast file, and it can delete both to make space for a snapshot.
+ * Tests the on-disk log on a full or nearly full disk. The log is divided into segment files, and
+ * preallocates the next one (the spare segment). It also keeps a ballast file, which only reserves
+ * disk space. It can delete both to make space for a snapshot.
  */
 
 import test from 'ava';
@@ -153,7 +154,7 @@ test('after a power loss, a partially written next segment is not treated as par
   }
 });
 
-test('when disk space is scarce, a large spare segment is released, even if the current one is almost full', (t) => {
+test('when disk space is scarce, a large spare segment is deleted, even if the current segment is almost full', (t) => {
   const disk = new SimulatedDisk();
   const fileSystem = new FaultyFileSystem(disk, () => {});
   const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
@@ -199,7 +200,7 @@ for (const [what, snapshotMebi] of [
   ['ballast', 4.75],
   ['spare segment', 6.5],
 ]) {
-  test(`space freed from the ${what} stays available for the snapshot, however long that takes`, (t) => {
+  test(`space freed by deleting the ${what} stays available for a snapshot, however long the snapshot takes`, (t) => {
     const { fileSystem, storage, maintain } = openScarce(t);
     fileSystem.faults = { freeBytes: 4 * mebi };
     const bytes = new Uint8Array(snapshotMebi * mebi);

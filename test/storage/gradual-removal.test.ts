@@ -49,7 +49,7 @@ test('a deleted file is truncated, but a file that was kept or has another hard 
   t.deepEqual(sizes, [4, 20, 20]);
 });
 
-test('a failed removal truncates no file, and the removal is still attempted if the directory is missing', async (t) => {
+test('if the function that deletes the files fails, no file is truncated, and that function is called even if the directory is missing', async (t) => {
   const directory = directoryOf(t);
   const path = largeFile(directory, 'stays');
   const fail = () => Promise.reject(new Error('no majority'));

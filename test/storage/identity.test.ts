@@ -1,6 +1,7 @@
 /**
  * Tests `identity.json`, which binds a data directory to one node and records the names of its
- * state machines.
+ * custom state machines. In the titles, `{}` maps the key of each state machine to its name, and
+ * 'taken' means that the directory is accepted.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -58,7 +59,7 @@ const pairs: readonly (readonly [MachineNames, MachineNames, string])[] = [
 
 for (const [owner, comer, expected] of pairs) {
   const [had, has] = [owner, comer].map((machines) => JSON.stringify(machines));
-  test(`opening a directory that has the state machines ${had} with ${has} gives ${expected}`, (t) => {
+  test(`a directory that recorded the state machines ${had}, when opened with ${has}, gives ${expected}`, (t) => {
     const directory = bootstrappedDirectory(t);
     t.is(claims(directory, owner), 'taken');
     const before = readIdentity(nodeFileSystem, directory);

@@ -1,7 +1,7 @@
 /**
  * Tests verifying and rebuilding a node's data directory (`balsa log verify` and `balsa log
  * rebuild`), including while it is being written or when its files are missing or belong to another
- * node.
+ * node. A rebuild replaces a node's files with data from other nodes' directories (its sources).
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -44,7 +44,7 @@ function nodeIn(root: string, nodeId: string, clusterId = 'abc'): string {
   return directory;
 }
 
-test('a log that rolls over and drops its oldest part while being read is not seen as corrupt @slow', (t) => {
+test('a log that starts new files and deletes old ones while it is being verified is not reported as corrupt @slow', (t) => {
   const directory = nodeIn(directoryOf(t), 'n1');
   const storage = openFileStorage({
     directory,
@@ -97,7 +97,7 @@ test('a log that rolls over and drops its oldest part while being read is not se
 });
 
 soak(
-  'balsa log verify exits with 0 for a valid log, 1 for a lost or foreign log, and 2 for an invalid directory',
+  "balsa log verify exits with 0 for a valid log, 1 for a missing log or another node's log, and 2 for an invalid directory",
   async (t) => {
     const root = directoryOf(t);
     const [n1, n2, n3] = nodes.map((node) => nodeIn(root, node)) as [string, string, string];

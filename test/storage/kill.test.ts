@@ -112,7 +112,7 @@ function killAtEveryStore(list: readonly Step[]): number {
   return deaths;
 }
 
-test('a kill after any memory write leaves the old log, the new log, or the old one without its conflicting entries @slow', (t) => {
+test('a thread killed after any memory write leaves the old log, the new log, or the old one without its conflicting entries @slow', (t) => {
   let deaths = 0;
   const property = fc.property(steps, (list) => {
     deaths += killAtEveryStore(list);
@@ -122,7 +122,7 @@ test('a kill after any memory write leaves the old log, the new log, or the old 
   t.true(deaths > 5_000, `${deaths} deaths`);
 });
 
-test('a kill while saving the term and vote leaves either the old pair or the new one (pitfalls 1 and 2)', (t) => {
+test('a thread killed while saving the term and vote leaves either the old pair or the new one (pitfalls 1 and 2)', (t) => {
   const { memory, storage } = film();
   storage.saveHardState({ currentTerm: 4, votedFor: 'n1' });
   memory.pictures = [];
@@ -137,7 +137,7 @@ test('a kill while saving the term and vote leaves either the old pair or the ne
   t.true(pairs.length >= 4);
 });
 
-test('a kill never leaves a snapshot beyond the end of the log, or a gap before its start (pitfall 19)', (t) => {
+test('a killed thread never leaves a snapshot beyond the end of the log, or a gap between snapshot and log (pitfall 19)', (t) => {
   const { memory, storage } = film();
   storage.append([makeEntry(1, 1), makeEntry(2, 1), makeEntry(3, 1)]);
   memory.pictures = [];

@@ -1,6 +1,8 @@
 /**
  * Tests the in-memory storage, which keeps a node's log in segments of shared memory, and runs the
- * conformance suite on it. A "pitfall" is a numbered category of bugs in
+ * conformance suite on it. The conformance suite (`conformance.ts`) checks how any storage must
+ * save and recover terms, votes, log entries and snapshots. An entry's data is its payload, and an
+ * index table has one row that locates each entry. A "pitfall" is a numbered category of bugs in
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
@@ -75,7 +77,7 @@ test('payload() reuses one result object, which points into the shared memory wi
   t.true(second.bytes.buffer instanceof SharedArrayBuffer);
 });
 
-test('the term, vote and log bounds are still saved correctly when their sequence number passes 2^31 (pitfall 44)', (t) => {
+test('the term, vote and log bounds are still saved correctly when the counter of their updates passes 2^31 (pitfall 44)', (t) => {
   const buffers = createMemory();
   new Int32Array(buffers.control).fill(2 ** 31 - 3, 0, 2);
 

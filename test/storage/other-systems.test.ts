@@ -2,6 +2,10 @@
  * Tests file system behavior that is specific to Windows, macOS and containers, using mocks of
  * `node:fs`. On Windows, a file that another program has open ("busy") cannot be renamed or
  * deleted.
+ *
+ * A segment is one of the files that the log is divided into. A claim is the lock file that gives
+ * one process the use of a data directory. The file system queue runs file operations in order in
+ * the background.
  */
 import fs from 'node:fs';
 import { constants } from 'node:os';
@@ -96,7 +100,7 @@ test.serial(
 
 for (const [title, files] of Object.entries({ node: nodeFileSystem, claim: nodeFiles })) {
   test.serial(
-    `on Windows, renaming or deleting a busy file of a ${title} is retried until it succeeds`,
+    `on Windows, renaming or deleting a busy ${title} file is retried until it succeeds`,
     (t) => {
       const directory = directoryOf(t);
       const [from, other] = [fileIn(directory, 'from'), fileIn(directory, 'other')];
@@ -220,7 +224,7 @@ test.serial(
 );
 
 test.serial(
-  'when stat reports device 0, a file is not considered lost and two directories are not considered the same',
+  'on a file system whose stat() reports device 0, an open file is not reported as deleted, and two directories stay distinct',
   (t) => {
     const [one, other] = [directoryOf(t), directoryOf(t)];
     pretend(t, windows);

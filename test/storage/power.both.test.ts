@@ -1,7 +1,11 @@
 /**
  * Tests that the on-disk storage keeps all synced data after a power loss at any write. After each
  * change to a simulated disk, the power is cut with none, all or some of the unsynced sectors
- * surviving. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * surviving.
+ *
+ * A torn write is one that only partly reached the disk. The storage keeps the previous snapshot as
+ * a fallback. A configuration entry records a change of the cluster's members. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 
 import test from 'ava';

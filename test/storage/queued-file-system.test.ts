@@ -1,7 +1,8 @@
 /**
  * Tests `QueuedFileSystem`, which runs syncs on the thread pool and queues later operations behind
  * them, so that a thread never blocks on the disk. A draft is a temporary file that is renamed once
- * it is complete.
+ * it is complete. A segment is one of the files that the log is divided into. `readAhead()` reads a
+ * directory's files in advance to fill the page cache.
  */
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -35,7 +36,7 @@ function openQueued(
   return { directory, queue, storage };
 }
 
-test('acknowledged entries survive a kill at a random moment, across new segments and snapshots @slow', async (t) => {
+test('acknowledged entries survive if the node is killed at a random moment, even while it creates segments and snapshots @slow', async (t) => {
   const prng = new Prng('kills');
   for (let round = 0; round < 20; round += 1) {
     const { directory, queue, storage } = openQueued(t);
@@ -176,7 +177,7 @@ test('with an injected full disk, a file whose rename is still queued keeps its 
   await queue.flush();
 });
 
-test('with an injected full disk, a draft whose rename is still queued frees no space when its name is reused', async (t) => {
+test("with an injected full disk, reusing the name of a draft whose rename is still queued does not free the draft's space", async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem(['draft']);
   const disk = new FaultyFileSystem(queue, () => {});

@@ -1,6 +1,7 @@
 /**
  * Tests `Storage.verify()`, which checks in small steps that a running node's files can still be
- * read and written.
+ * read and written. A segment is one of the files that the log is divided into. Trimming deletes
+ * the log entries that a snapshot covers.
  */
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';

@@ -1,6 +1,7 @@
 /**
  * Tests `Segments`, the allocator that places the payloads of the in-memory log in fixed-size
- * segments.
+ * segments. A payload is the data of one log entry. Truncating removes entries from the end of the
+ * log, and trimming from its start.
  */
 import test from 'ava';
 import fc from 'fast-check';

@@ -1,6 +1,7 @@
 /**
  * Tests snapshot files: recovery when one is truncated, corrupt or from another node, and how they
- * are written, read and deleted. A "pitfall" is a numbered category of bugs in
+ * are written, read and deleted. A file consists of checksummed pieces, while callers write and
+ * read a snapshot in parts of any size. A "pitfall" is a numbered category of bugs in
  * docs/internals/mutation-tests.md.
  */
 import { mock } from 'node:test';
@@ -164,7 +165,7 @@ for (const end of ['closed', 'killed'] as const) {
   });
 }
 
-test('each full piece of a snapshot is synced immediately, regardless of part boundaries', (t) => {
+test('each piece of a snapshot is synced as soon as it is full, whatever the size of the parts that were written', (t) => {
   const fileSystem = new SimulatedDisk();
   const storage = openFileStorage({ ...options, snapshotBytesMax: 2 ** 22, fileSystem });
   const sync = mock.fn();

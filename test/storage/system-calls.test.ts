@@ -1,6 +1,7 @@
 /**
- * Tests the order of the storage's write, sync and rename calls on a real disk. A "pitfall" is a
- * numbered category of bugs in docs/internals/mutation-tests.md.
+ * Tests the order of the storage's write, sync and rename calls on a real disk. A segment is one of
+ * the files that the log is divided into. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import fs, { mkdtempSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

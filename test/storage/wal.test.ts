@@ -1,6 +1,10 @@
 /**
  * Tests that the write-ahead log detects corruption, and distinguishes it from a torn tail (a final
  * write that a crash interrupted).
+ *
+ * The log is a sequence of checksummed records in segment files. Each record also marks how much of
+ * the log was durable when it was written, and periodic maintenance adds such a mark after the last
+ * write.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -186,7 +190,7 @@ test('a damaged record is discarded as a torn tail if it was not yet durable, an
   t.like(error, { details: { file: '/node/0000000001.wal', offset: at - 40 } });
 });
 
-test('after one maintenance tick, damage to the last write is reported as corruption instead of a torn tail', (t) => {
+test('once maintenance has run, damage to the last write is reported as corruption instead of a torn tail', (t) => {
   const disk = new SimulatedDisk();
   const storage = open(disk);
   storage.append([makeEntry(1, 1)]);

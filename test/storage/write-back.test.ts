@@ -1,6 +1,6 @@
 /**
- * Tests `SegmentMaker`, which preallocates the log's next segment in steps. Each step is flushed to
- * disk in the background (a "write-back").
+ * Tests `SegmentMaker`, which preallocates the log's next segment file in steps. Each step is
+ * flushed to disk in the background (a "write-back").
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

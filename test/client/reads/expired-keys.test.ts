@@ -2,6 +2,9 @@
  * Tests that a key whose TTL has expired is absent for every call, even before the leader has
  * deleted it, and that only calls that touch the key wait for the delete. `reader` reads from
  * shared memory where it can, while `writer` always sends a message.
+ *
+ * A call is pinned if its `node` option names the node to use. A lease read (`consistency:
+ * 'lease'`) is served by the leader without contacting the followers.
  */
 import test from 'ava';
 import type { ReadOptions } from '../../../src/api/store.js';
@@ -134,7 +137,7 @@ test('an idempotency key suppresses a duplicate write only until its ttlMs expir
   }
 });
 
-test('a key never appears expired if a write that extends its TTL is still replicating at the deadline', async (t) => {
+test('a key never appears expired if a write that extends its TTL is still being replicated when the old TTL runs out', async (t) => {
   using cluster = await written();
   await cluster.pass(ttlMs - 10);
   cluster.link({ between: { from: 'nodes', to: 'nodes' }, delayMs: 30 });
@@ -160,7 +163,7 @@ test('a transaction still sees a key that expires while it runs', async (t) => {
   }
 });
 
-test('only a read that touches an expired key waits for its delete', async (t) => {
+test('while an expired key cannot be deleted, reads that touch it wait, and other reads are served', async (t) => {
   using cluster = await written();
   const { reader, writer } = cluster;
   const { revision } = await cluster.run(writer.set('z', 1, { once: { key: 'order', ttlMs: 1 } }));

@@ -1,6 +1,7 @@
 /**
  * Tests that every node keeps old revisions while a scan or transaction needs them, and frees them
- * afterwards.
+ * afterwards. A scan is a read of a range of keys, which fetches them page by page at one revision.
+ * A stale scan (`consistency: 'stale'`) may be served by any node.
  */
 import test from 'ava';
 import { kibi, mebi, Simulated } from '../simulated.js';
@@ -116,7 +117,7 @@ test('a read-only transaction sees one revision despite concurrent writes, and r
   t.is(cluster.reader.counters.readers, 0);
 });
 
-test('a scan that reaches a follower without its revision continues on the leader', async (t) => {
+test('if a follower no longer has the revision that a scan needs, the scan continues on the leader', async (t) => {
   using cluster = await filled();
   const scan = cluster.reader.entries({ prefix: 'job/' });
   await cluster.run(scan.next());

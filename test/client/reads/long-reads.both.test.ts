@@ -84,7 +84,7 @@ test('locks() fetches 4,500 locks in pages, and returns each once and in order @
   t.is(reader.counters.attempts - attempts, 3);
 });
 
-test('a client with 300 locks detects the one that was broken while it received no messages', async (t) => {
+test('a client that holds 300 locks detects that breakLock() has taken one away, even if it missed the notification', async (t) => {
   using cluster = new Simulated();
   const names = Array.from({ length: 300 }, (_, at) => `lock/${at}`);
   const locks = await cluster.run(Promise.all(names.map((name) => cluster.reader.lock(name))));
@@ -104,7 +104,7 @@ test('a client with 300 locks detects the one that was broken while it received 
 });
 
 soak(
-  'a getMany near the request size limit still succeeds when its later parts add a revision',
+  'a getMany near the request size limit succeeds, although the requests for its later parts must also name a revision',
   async (t) => {
     using cluster = await filled();
     const absent = Array.from({ length: 220 }, (_, at) => `${at}`);

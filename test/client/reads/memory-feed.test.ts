@@ -2,6 +2,9 @@
  * Tests that direct reads from the nodes' shared memory stay linearizable while nodes are added and
  * removed. Each node occupies a slot, and publishes there the highest term that it has seen (its
  * promised term). Only the last test lets the event loop run.
+ *
+ * A client may read the leader's memory only while a majority of the nodes has seen no later term.
+ * Otherwise the leader is unreadable, and the client must send a message instead.
  */
 import test, { type ExecutionContext } from 'ava';
 import { MemoryFeed } from '../../../src/client/reads/memory-feed.js';
@@ -43,7 +46,7 @@ function threeNodes(t: ExecutionContext) {
 const writeNew = (machine: StateMachine): unknown =>
   apply(machine, 2, { commands: [set('k', 'new')] });
 
-test('after growing from three nodes to five, a deposed leader and a follower are not a majority', (t) => {
+test('after the cluster grows from three nodes to five, a deposed leader is unreadable even if one follower is still in its term', (t) => {
   const { join, nodes, read } = threeNodes(t);
   const [deposed, , third] = nodes;
   const [fourth, fifth] = [join(3), join(4)];
@@ -93,7 +96,7 @@ test("a removed leader's memory is not read, even though it never stepped down",
   t.is(read(), 'unreadable');
 });
 
-test('newestRevision includes a node that joined since the last read', (t) => {
+test("the reader's newestRevision includes the writes of a node that joined since the last read", (t) => {
   const { join, reader } = threeNodes(t);
   const fourth = join(3);
 
@@ -102,7 +105,7 @@ test('newestRevision includes a node that joined since the last read', (t) => {
   t.is(reader.newestRevision, fourth.revision);
 });
 
-test('an idle client is notified of a removed node and retains none of its keys', async (t) => {
+test("an idle client is notified when a node is removed, and drops its reference to that node's memory", async (t) => {
   const { stores, feed } = threeNodes(t);
   let hasReceived = false;
   feed.onChange = () => {

@@ -2,6 +2,9 @@
  * Tests the read budget: after a certain amount of reading from shared memory, reads wait for the
  * next event-loop iteration so that they cannot starve it. In the simulator, the budget is 6,000
  * reads instead of a length of time.
+ *
+ * The waiting reads form a queue. A loop in the titles is an async function that makes one read
+ * after another.
  */
 import { inspect } from 'node:util';
 import test from 'ava';
@@ -123,7 +126,7 @@ test('a read does not wait once all waiting reads have resumed', async (t) => {
   t.is(await Promise.race([read, Promise.resolve('still waiting')]), 2);
 });
 
-test('most reads skip the queue even if more loops wait than one iteration can resume', async (t) => {
+test('if more loops are waiting than one event-loop iteration can resume, most reads still complete without being queued', async (t) => {
   using cluster = await written();
   const endMs = cluster.time.nowMs() + 12;
   const counts = { all: 0, queued: 0 };

@@ -1,6 +1,8 @@
 /**
  * Tests reads that the client sends as messages to a fake cluster: routing, multi-part responses,
- * retries and errors.
+ * retries and errors. The fake cluster (`test/client/fake-cluster.ts`) runs no Raft, and lets a
+ * test decide how each node responds. A stale read (`consistency: 'stale'`) may be served by any
+ * node, even one that lags. The outcome `rejected` means that a failed call changed nothing.
  */
 import test from 'ava';
 import { clientFrame, consistencyCode } from '../../../src/protocol/frames.js';

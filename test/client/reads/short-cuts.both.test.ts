@@ -1,6 +1,8 @@
 /**
- * Tests the in-process read optimizations, in which shared memory replaces a message to the leader
- * or the heartbeats of ReadIndex. The client `reader` uses them, while `writer` does not.
+ * Tests reads that use the nodes' shared memory to avoid messages. A client reads single keys
+ * directly from the leader's memory. A range read still goes to the leader, but shared memory
+ * replaces the round of heartbeats (ReadIndex) that confirms its leadership. The client `reader`
+ * uses these optimizations, while `writer` does not.
  */
 import { getEventListeners } from 'node:events';
 import type { ReadOptions } from '../../../src/api/store.js';
@@ -29,7 +31,7 @@ function followersOf({ nodes, leaderId }: Simulated): string[] {
   return nodes.map(({ id }) => id).filter((id) => id !== leaderId);
 }
 
-test('get, entry and getMany send no message, unless the node option is set', async (t) => {
+test('get(), entry() and getMany() read from shared memory without sending a message, unless the node option is set', async (t) => {
   using cluster = await written();
   const { reader, leaderId } = cluster;
   const { signal } = new AbortController();
@@ -121,7 +123,7 @@ test('a range read needs no heartbeats if shared memory proves that the leader i
   await t.throwsAsync(cluster.run(writer.count({}, options)), { code: 'RAFT_TIMEOUT' });
 });
 
-test('a range read is not served by a deposed leader that the client still believes in', async (t) => {
+test('a range read is not served by a deposed leader, even if the client still takes it for the leader', async (t) => {
   using cluster = await written({}, { checkQuorum: false });
   const { reader, writer, leaderId } = cluster;
   const [other = '', third = ''] = followersOf(cluster);

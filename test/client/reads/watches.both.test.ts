@@ -1,6 +1,8 @@
 /**
  * Tests that watches survive crashes and network faults, that a slow watch cannot retain unlimited
- * history (old revisions), and that a finished watch leaves no state behind.
+ * history (old revisions), and that a finished watch leaves no state behind. Nodes normally keep
+ * `historyBytes` of history, and up to `historyBytesMax` for a watch that lags. A watch is pinned
+ * if its `node` option names the node to use.
  */
 import type { RevisionChanges } from '../../../src/api/store.js';
 import { soak, test } from '../../support/soak.js';
@@ -50,7 +52,7 @@ soak(
 
 for (const next of ['the same node', 'another node']) {
   soak(
-    `in a blocked thread, only the watch on a busy key fails with RAFT_COMPACTED, if ${next} leads afterwards`,
+    `while a client's thread is blocked and ${next} becomes the leader, only its watch on a busy key fails with RAFT_COMPACTED`,
     async (t) => {
       using cluster = new Simulated(short);
       await cluster.run(cluster.writer.set('start', 1));

@@ -60,7 +60,7 @@ test('a cleanup step reports its failure only to a caller that is still waiting'
 });
 
 test.serial(
-  'withLock and a using scope exit while no node responds, and release their locks later',
+  "withLock() and an 'await using' block finish even while no node responds, and their locks are released later",
   async (t) => {
     await using cluster = await createCluster(patient);
     const stop = new AbortController();
@@ -105,7 +105,7 @@ test.serial(
 );
 
 soak(
-  'while no node responds, withLock exits at its timeout, and a using scope needs no timeout',
+  "while no node responds, withLock() finishes at its timeout, and an 'await using' block finishes even without a timeout",
   async (t) => {
     await using cluster = await createCluster(patient);
     const scope = async (): Promise<void> => {
@@ -163,7 +163,7 @@ function stallSyncs(t: ExecutionContext, paths: RegExp, onStall: () => void): ()
 }
 
 test.serial(
-  'a signal aborts an export whose disk stalls, and its file is removed later',
+  'a signal aborts exportSnapshot() while the disk is stalled, and the partial file is removed later',
   async (t) => {
     const directory = directoryOf(t);
     await using cluster = await createCluster({ size: 1, threads: 0 });
@@ -178,20 +178,23 @@ test.serial(
   },
 );
 
-soak('a signal aborts a membership change whose disk stalls during the rollback', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir, threads: 0, requestTimeoutMs: 60_000 });
-  const stop = new AbortController();
-  let endStall = (): void => {};
-  void cluster.once('node-added').then(() => {
-    endStall = stallSyncs(t, /members\.json/, () => {});
-    stop.abort(enough);
-  });
+soak(
+  'an aborted addNode() rejects even if the disk stalls while the change is being rolled back',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, threads: 0, requestTimeoutMs: 60_000 });
+    const stop = new AbortController();
+    let endStall = (): void => {};
+    void cluster.once('node-added').then(() => {
+      endStall = stallSyncs(t, /members\.json/, () => {});
+      stop.abort(enough);
+    });
 
-  await t.throwsAsync(cluster.addNode('new', { signal: stop.signal }), { is: enough });
+    await t.throwsAsync(cluster.addNode('new', { signal: stop.signal }), { is: enough });
 
-  endStall();
-  await cluster.addNode('next');
-  t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'next']);
-  t.false(existsSync(join(dataDir, 'new')));
-});
+    endStall();
+    await cluster.addNode('next');
+    t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'next']);
+    t.false(existsSync(join(dataDir, 'new')));
+  },
+);

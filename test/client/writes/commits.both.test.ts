@@ -1,7 +1,10 @@
 /**
- * Tests that the nodes evaluate conditional and idempotent writes themselves, many in one batch.
- * Also tests that they get the same results as the etcd engine's plans, which evaluate such writes
- * in the client.
+ * Tests that the nodes evaluate conditional and idempotent writes themselves, many in one batch
+ * (request). On etcd, the client has to evaluate such writes instead, and both ways must give the
+ * same results.
+ *
+ * An idempotency record is the stored result of a write that had an idempotency key (`once`).
+ * `error.settle()` asks the nodes whether a failed write was applied.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { BatchReader } from '../../../src/protocol/batch-reader.js';
@@ -61,7 +64,7 @@ test('conditional and idempotent writes share one request, which needs no read a
   t.true(cluster.requests[0].body.length < 1_500);
 });
 
-test('expire() calls are split into batches that each copy at most 16 MiB of maximum-size values', async (t) => {
+test("expire() copies its key's value, so many calls are split into batches that each copy at most 16 MiB", async (t) => {
   await using cluster = await ready({ client: { valueBytesMax: 2 ** 19 } });
 
   await done(cluster, ...Array.from({ length: 70 }, () => cluster.client.expire('first', 1_000)));
@@ -103,7 +106,7 @@ test("if a batch's response is lost, settle() reports the outcome of each of its
   ]);
 });
 
-test('a full store responds to a duplicate request, and applies no write that it cannot record', async (t) => {
+test('a full store still responds to a duplicate request, but rejects a write whose idempotency record does not fit', async (t) => {
   await using cluster = await ready({ store: { keysMax: 3 } });
   const { client } = cluster;
   await done(cluster, client.increment('n', 1, { once: 'a' }));
@@ -178,7 +181,7 @@ const comparable = (results) =>
 for (const codec of Object.keys(valuesOf)) {
   const register = codec === 'balsa' ? test : soak;
   register(
-    `with the ${codec} codec, client-side plans and the nodes give the same results and share idempotency records @slow`,
+    `with the ${codec} codec, writes give the same results and idempotency records whether the client or the nodes evaluate them @slow`,
     async (t) => {
       let isPlanned = true;
       await using decided = await ready({ client: { codec } });

@@ -1,8 +1,11 @@
-/** Tests a burst of failing conditional writes whose returned entries exceed one response. */
+/**
+ * Tests many concurrent conditional writes that fail. Each one returns the key's current entry, and
+ * together these entries are too large for one response.
+ */
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 
-test('every failed condition in a burst returns its entry, and writes keep their order', async (t) => {
+test('each failed conditional write returns the current entry, and the writes between them are applied in order', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, requestTimeoutMs: 60_000 });
   // 34 of these fill the 16 MiB of a response.
   const large = new Uint8Array(500_000);

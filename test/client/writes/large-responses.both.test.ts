@@ -1,7 +1,11 @@
 /**
- * Tests bursts of writes whose responses total more than the nodes can retain for retries. A node
- * then defers the rest of a batch, and the client must resend it without losing order or applying a
- * write twice.
+ * Tests many concurrent writes with large responses. The nodes keep each response in a limited
+ * space until the client acknowledges it, in case the write is retried. When that space is full, a
+ * node defers the rest of a batch (request) instead of applying it. The client must then resend
+ * those writes without losing their order or applying one twice.
+ *
+ * `error.settle()` asks the nodes whether a failed write was applied. A move is an atomic operation
+ * that renames the first keys under one prefix to another prefix.
  */
 
 import { Prng } from '../../../src/base/prng.js';
@@ -128,7 +132,7 @@ soak(
   },
 );
 
-test('settle() reports the outcome of writes that timed out before and after a deferral @slow', async (t) => {
+test('settle() reports whether a timed-out write was applied, both for writes before and after a deferred batch @slow', async (t) => {
   const options = usualOptions;
   const world = new SimulatedCluster({ seed: 1, nodes, clients: 0, clientsMax: 1, options });
   const own = { isMain: false, isNamed: true, limits: { retry: true } };
@@ -168,7 +172,7 @@ test('settle() reports the outcome of writes that timed out before and after a d
   t.like(settled, [{ done: true }, { done: false }, { done: true }]);
 });
 
-test('moves with serial numbers cannot be deferred, so the client sends few at a time', async (t) => {
+test('moves with once: { session, serial } cannot be deferred, so the client sends only 32 at a time', async (t) => {
   await using cluster = await ready();
   const once = (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } });
   cluster.reaction = (request) => (isRegistration(request) ? 'answer' : 'hold');
@@ -209,7 +213,7 @@ test("a write that times out while deferred has the outcome 'rejected', and the 
   t.is(await next, 1);
 });
 
-test('a client retries no write while a long response is arriving, and then backs off', async (t) => {
+test('a client does not resend writes while a long response is still arriving, and resends with backoff once it stops', async (t) => {
   await using cluster = await ready({ client: { retry: true } });
   cluster.reaction = () => 'lose';
   const calls = [1, 2].map((at) => cluster.client.cas('long', 0, at, { timeoutMs: 600_000 + at }));

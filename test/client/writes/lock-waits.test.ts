@@ -1,5 +1,7 @@
 /**
  * Tests the timers, timeouts and cancellation of `lock()`, both for free and for contended locks.
+ * In case it misses a notification, a client polls the state of its locks: every second while it
+ * waits for one, and every 5 seconds while it only holds them.
  */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
@@ -33,7 +35,7 @@ test('acquiring a free lock 20 times sets only one long timer, and leaves no abo
   t.deepEqual(getEventListeners(signal, 'abort'), []);
 });
 
-test("a client that holds one lock and starts waiting for another polls at the waiter's 1 s interval", async (t) => {
+test('a client that holds one lock and starts waiting for another switches to polling every second', async (t) => {
   using cluster = new Simulated();
   await cluster.run(Promise.all([cluster.reader.lock('taken'), cluster.writer.lock('own')]));
   const delays = timersOf(cluster);
@@ -55,7 +57,7 @@ test('a lock acquired long after the previous one was released starts the 5 s po
   t.true(delays.includes(5_000));
 });
 
-test('the timeoutMs of lock() covers both its write and its wait', async (t) => {
+test('the timeoutMs of lock() covers both joining the wait queue and waiting for the lock', async (t) => {
   using cluster = new Simulated({}, { latencyMs: { minMs: 10, maxMs: 10 } });
   await cluster.run(Promise.all([cluster.reader.lock('l'), cluster.writer.set('a', 1)]));
   const startMs = cluster.time.nowMs();

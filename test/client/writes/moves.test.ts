@@ -1,6 +1,7 @@
 /**
- * Tests the atomic `move` operation, both when the nodes evaluate it and when it is planned:
- * evaluated in the client, as the etcd engine does.
+ * Tests the atomic `move` operation, which renames the first keys under one prefix to another
+ * prefix. Normally the nodes evaluate it. A planned move is evaluated in the client instead, as it
+ * must be on etcd.
  */
 import test from 'ava';
 import { codecs } from '../../../src/api/codec.js';
@@ -58,7 +59,7 @@ for (const isPlanned of [false, true]) {
   });
 }
 
-test('a client-planned move takes fewer keys, so that the other writes still fit in the batch', async (t) => {
+test('a planned move renames fewer keys than its limit if the other writes of its atomic group would otherwise not fit in the request', async (t) => {
   await using cluster = await ready({ client: { batchBytesMax: 2 ** 14 } });
   const { client } = cluster;
   planWrites(client);

@@ -1,6 +1,8 @@
 /**
  * Tests `once: { session, serial }`, which names a write so that it is applied only once, even if
- * the application retries it after a restart.
+ * the application retries it after a restart. The application chooses the session name, and gives
+ * each write a serial number. The nodes remember a limited number of sessions, and of serial
+ * numbers in each.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

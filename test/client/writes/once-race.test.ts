@@ -5,7 +5,7 @@
 import test from 'ava';
 import { Simulated } from '../simulated.js';
 
-test("a duplicate transaction that throws on seeing the original's writes returns the original's result", async (t) => {
+test("a duplicate transaction returns the original's result, even if its callback throws when it sees the original's writes", async (t) => {
   using cluster = new Simulated();
   const pay = async (tx) => {
     if (await tx.get('paid')) throw new Error('paid before');

@@ -1,6 +1,7 @@
 /**
  * Tests the error that a write gets when it fails or times out. Its outcome is `rejected` if the
- * write was certainly not applied, and `unknown` if it may have been.
+ * write was certainly not applied, and `unknown` if it may have been. Before its first write, a
+ * client registers a session, which lets the nodes recognize retries.
  */
 import test from 'ava';
 import { clientFrame } from '../../../src/protocol/frames.js';
@@ -10,7 +11,7 @@ import { reactions, ready } from '../conversation.js';
 import { FakeCluster, type Reaction } from '../fake-cluster.js';
 import { causeCode, messageOf, watch } from '../watch.js';
 
-test('a rejected write is not retried so late that its outcome could only be unknown', async (t) => {
+test("the client stops retrying a rejected write just before its timeout, so that the outcome is 'rejected' instead of 'unknown'", async (t) => {
   await using cluster = await ready();
   const at: number[] = [];
   cluster.reaction = () => {
@@ -88,7 +89,7 @@ for (const [why, reaction, summary, text, cause] of ends) {
   });
 }
 
-test('an attempt still in flight at the deadline is reported as having had no response', async (t) => {
+test('if the last attempt is still in flight when a write times out, the error says that the node did not respond', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => (cluster.clock.nowMs() < 1_900 ? { refuse: 'overloaded' } : 'lose');
 
@@ -123,7 +124,7 @@ test('a request that a node could not parse fails immediately', async (t) => {
   t.is(call.summary, 'RAFT_BROKEN_INVARIANT rejected');
 });
 
-test('a malformed response fails its batch but not the client', async (t) => {
+test('a malformed response fails the calls that it belongs to, and the client keeps working', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose');
 
@@ -162,7 +163,7 @@ test('if no node is running, a write waits for one, and reports that if it times
   t.is(long.summary, 'done');
 });
 
-test('a routed write that nodes rejected has an unknown outcome, because the network may have duplicated it', async (t) => {
+test('while network faults are injected, a write that nodes rejected has an unknown outcome, because it may have been duplicated', async (t) => {
   await using cluster = await ready({ isRouted: true });
   cluster.reaction = () => ({ refuse: 'overloaded' });
 

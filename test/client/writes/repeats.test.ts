@@ -1,6 +1,9 @@
 /**
  * Tests when the client resends a write, how it backs off, and that a resent write is applied only
- * once. `writes()` lists requests as `node firstSerial+count`.
+ * once. `writes()` lists requests as `node firstSerial+count`. A leader hint is a node's message
+ * that tells a client which node is the leader. A call is pinned if its `node` option names the
+ * node to use. "Dissertation" is Diego Ongaro's dissertation on Raft. A "pitfall" is a numbered
+ * category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import type { RejectionReason } from '../../../src/protocol/frames.js';
@@ -122,7 +125,7 @@ test('a write sent to a node that then restarted is resent without waiting for a
   t.deepEqual(writes(cluster), ['n2 2+1']);
 });
 
-test('a leader hint makes a client check for requests sent to dead nodes', async (t) => {
+test('when a leader hint arrives, the client resends a write that is pending on a dead node', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose');
   const call = watch(cluster.client.set('k', 1));
@@ -164,7 +167,7 @@ test('a write sent to a paused follower after the leader died is resent to the n
   t.deepEqual(writes(cluster), ['n3 2+1']);
 });
 
-test('writes that are backing off are resent as soon as a new leader is known (a leader killed under load)', async (t) => {
+test('writes that are backing off are resent as soon as a new leader is known', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => ({ refuse: 'no-leader' });
   const call = watch(cluster.client.set('k', 1));
@@ -179,7 +182,7 @@ test('writes that are backing off are resent as soon as a new leader is known (a
   t.deepEqual(writes(cluster), ['n3 2+1']);
 });
 
-test('many simultaneous rejections cause a single backoff', async (t) => {
+test('when 20 writes are rejected at the same time, the backoff grows only once, so all are retried promptly', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 } });
   reactions(cluster, ...Array.from({ length: 20 }, (): Reaction => ({ refuse: 'overloaded' })));
 

@@ -1,7 +1,12 @@
 /**
- * Tests how a hung or exited client affects others when its unacknowledged responses fill the space
- * that the nodes reserve for retries. Writes that do not fit are deferred. The tests use small
- * limits.
+ * Tests how a hung or exited client affects other clients. The nodes keep each response in a
+ * limited space until its client acknowledges it, in case the write is retried. A hung client can
+ * fill that space. Writes whose responses do not fit are then deferred: they are not applied, and
+ * their client resends them. The tests use small limits.
+ *
+ * A batch is a group of writes that are sent in one request. A move is an atomic operation that
+ * renames the first keys under one prefix to another prefix. `error.settle()` asks the nodes
+ * whether a failed write was applied.
  */
 
 import { Prng } from '../../../src/base/prng.js';
@@ -79,7 +84,7 @@ test('a hung client does not delay writes whose responses turn out to be short',
   }
 });
 
-test("a long response waits for a hung client until that client's thread exits", async (t) => {
+test("a write with a long response is deferred until the hung client's thread exits", async (t) => {
   const { live, hung, pass } = await crowded(t);
   const failure = await live.start(failLong, 500);
   t.is(failure.result, 'waits');
@@ -90,7 +95,7 @@ test("a long response waits for a hung client until that client's thread exits",
   t.like(failure.result, { succeeded: false });
 });
 
-test('a hung client keeps its responses when another client exits', async (t) => {
+test('the responses kept for a hung client are not discarded when another client exits', async (t) => {
   const { live, pass, deafness, burst } = await crowded(t);
   await live.start((store) => Promise.all([store.cas('long', 0, 1), store.set('long', 0)]));
 
@@ -102,7 +107,7 @@ test('a hung client keeps its responses when another client exits', async (t) =>
   t.like(burst.result, Array(20).fill({ succeeded: false, entry: { value: long } }));
 });
 
-test("a move that exceeds its session's response space gets a response and is not applied again", async (t) => {
+test('moves whose responses exceed the space for one client are each applied once, and each gets its response', async (t) => {
   const { live } = await crowded(t);
   const keys = await many(9, (at) => `b/${at}`);
   await live.start((store) => many(9, (at) => store.set(`a/${at}`, long)));

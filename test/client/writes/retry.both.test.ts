@@ -1,6 +1,7 @@
 /**
  * Tests the `retry` option on a real cluster and a shared store, and the `retryable` flag of
- * errors.
+ * errors. `outstandingMax` and `outstandingBytesMax` limit a client's pending calls. An idempotency
+ * record is the stored result of a write that had an idempotency key (`once`).
  */
 import { connect, createCluster, errorCodes, openStore, RaftError } from '../../../src/index.js';
 import { machineOf } from '../../sharing/peer/puppet.js';
@@ -65,7 +66,7 @@ test.serial(
 );
 
 sized(
-  'a burst above outstandingMax waits, and one above the byte limit is rejected @slow',
+  'with retry, calls beyond outstandingMax wait, while calls beyond outstandingBytesMax fail with RAFT_OVERLOADED @slow',
   async (t) => {
     const count = times(3_000, 200_000);
     await using store = await openStore({ retry: true, outstandingMax: times(100, 65_536) });

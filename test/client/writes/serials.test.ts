@@ -2,6 +2,9 @@
  * Tests the client's session, in which each write has a serial number so that the nodes can detect
  * duplicates (Raft dissertation §6.3). The serial window limits how many can be in flight.
  * `writes()` lists requests as `node firstSerial+count`.
+ *
+ * A call is pinned if its `node` option names the node to use. Writes are sent in batches. The
+ * nodes evict a session when they have too many, and it then counts as expired.
  */
 import test from 'ava';
 import { isRegistration, reactions, ready, registration, writes } from '../conversation.js';
@@ -105,7 +108,7 @@ test('a write whose response was lost before its session expired fails with an u
   t.is(next.summary, 'done');
 });
 
-test('rejected batches of an expired session move to the next session', async (t) => {
+test('batches that were not applied before their session expired are resent in order in the next session', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 }, store: { sessionsMax: 1 } });
   reactions(cluster, 'answer', { refuse: 'overloaded' }, 'hold');
   cluster.apply(registration());

@@ -18,7 +18,7 @@ function verdictOf(option: Option<unknown>, given: object): string {
   }
 }
 
-test('both validators give the same verdict for every pair of set options, and for inherited options @slow', (t) => {
+test('both validators accept or reject every pair of set() options in the same way, and also inherited options @slow', (t) => {
   const general = group(set.table as object);
   const singles = names.flatMap((name) => values.map((value) => ({ [name]: value })));
   const accepted = singles.filter((one) => verdictOf(general, one).startsWith('['));

@@ -1,6 +1,7 @@
 /**
- * Tests that concurrent transactions share a batch, and that their conflicts do not use up the
- * response space that other calls need.
+ * Tests that concurrent transactions are sent to the nodes in one batch (request). Also tests that
+ * conflicts with large values do not use up the limited space for responses, which other calls in
+ * the batch need.
  */
 import { soak, test } from '../../support/soak.js';
 import { Simulated } from '../simulated.js';
@@ -21,7 +22,7 @@ test('100 small concurrent transactions are sent in one request', async (t) => {
 });
 
 soak(
-  'transactions that conflict with large values succeed on retry, and later failed checks still return their values',
+  'transactions that conflict on large values succeed on retry, and a failed cas() or check() after them still returns its value',
   async (t) => {
     using world = new Simulated({}, { answerBytes: 2 ** 25, checkpointBytes: 2 ** 26 });
     const { reader: store, writer } = world;

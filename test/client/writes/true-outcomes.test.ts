@@ -2,6 +2,9 @@
  * Tests that a failed write's outcome (`rejected` or `unknown`) and the result of `error.settle()`
  * agree with what was really stored. In the fake cluster, `lose` drops a request, while
  * `lose-answer` applies it and drops the response.
+ *
+ * `error.settle()` asks the nodes whether a failed write was applied. An idempotent write here is
+ * one with `once: { session, serial }`, and the nodes remember a limited number of session names.
  */
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
@@ -40,7 +43,7 @@ const doneElsewhere = () =>
   });
 
 for (const end of ['throws', 'only reads']) {
-  test(`a transaction that ${end} is not applied, even if its check gets no response`, async (t) => {
+  test(`a transaction that ${end} is reported as not applied, even if the request that validates its reads gets no response`, async (t) => {
     await using cluster = await ready();
     const { client } = cluster;
     const first = watch(
@@ -157,7 +160,7 @@ for (const reaction of [{ refuse: 'no-leader' }, 'lose'] as const) {
 }
 
 for (const reaction of ['lose-answer', 'lose'] as const) {
-  test(`a lock() that times out is rejected and leaves the lock free (${reaction})`, async (t) => {
+  test(`a lock() that times out has the outcome 'rejected', and leaves the lock free (${reaction})`, async (t) => {
     await using cluster = await ready();
     allWrites(cluster, reaction);
 
@@ -185,7 +188,7 @@ test('a lease.close() that times out has an unknown outcome, because the client 
   t.false(cluster.machine.entries().has('k'));
 });
 
-test('a retried idempotent write that reaches no node is not reported as rejected', async (t) => {
+test('a retry of an idempotent write has an unknown outcome even if every node rejects it, since the original may have been applied', async (t) => {
   await using cluster = await ready();
   const options = { once: { session: 'order 1', serial: 1 }, timeoutMs: 100 };
   await ended(cluster, cluster.client.increment('paid', 1, options));
@@ -210,7 +213,7 @@ test('once settle() has reported an idempotent atomic write as not applied, a re
   t.is((await ended(cluster, write())).summary, 'RAFT_SESSION_EXPIRED rejected');
 });
 
-test("reusing a write's session and serial number for a write of another shape is rejected", async (t) => {
+test('reusing the session and serial number of a set() for an atomic write fails with RAFT_INVALID_OPTION', async (t) => {
   await using cluster = await ready();
   const options = { once: { session: 'order 1', serial: 1 } };
   await ended(cluster, cluster.client.set('a', 1, options));

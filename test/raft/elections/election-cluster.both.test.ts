@@ -1,7 +1,10 @@
 /**
  * Tests leader election among several Raft nodes on a simulated network: partitions, one-way links,
- * PreVote and CheckQuorum. Names in parentheses are similar tests in other projects. A "pitfall" is
- * a numbered category of bugs in docs/internals/mutation-tests.md.
+ * PreVote and CheckQuorum. With PreVote, a node (then a pre-candidate) checks that it could win
+ * before it raises its term and campaigns. With CheckQuorum, a leader steps down if a majority
+ * stops responding, and a node that is in contact with a leader rejects vote requests. Names in
+ * parentheses are similar tests in other projects. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import type { Message } from '../../../src/raft/index.js';
 import { soak, test } from '../../support/soak.js';
@@ -166,7 +169,7 @@ test('a follower that can send but not receive stays a pre-candidate, and the le
   t.is(net.node('n1').raft.currentTerm, 1);
 });
 
-test('pitfall 8: a node that can send but not receive raises no term and never disrupts the leader', (t) => {
+test('pitfall 8: a node that can send but not receive never raises the term or disrupts the leader', (t) => {
   const net = new TestNetwork({ size: 5, seed: 8 });
   net.elect('n1');
   net.cut('n1>n5', 'n2>n5', 'n3>n5', 'n4>n5');
@@ -269,7 +272,7 @@ test('a granted pre-vote does not count as a vote (etcd TestCandidateDeliversPre
   t.is(node.raft.role, 'leader');
 });
 
-test('pitfall 7: a stale node that reconnects just as the leader is isolated does not block the election', (t) => {
+test('pitfall 7: a node with an outdated log that reconnects just as the leader is isolated does not block the election', (t) => {
   const net = new TestNetwork({ size: 3, seed: 5 });
   net.elect('n1');
   net.isolate('n3');
@@ -316,7 +319,7 @@ soak(
   },
 );
 
-test('a voter that has just restarted rejects pre-votes, because a leader may still hold a lease (§6)', (t) => {
+test('a voter that has just restarted rejects pre-votes, because a leader may still rely on its support to serve reads (§6)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.node('n2').crash();
@@ -342,7 +345,7 @@ test('no leader is elected if every node lacks an entry that is known to be comm
   t.is(net.leader, undefined);
 });
 
-test('with startTicks, no node campaigns at first, and leaderEnded() shortens that initial wait', (t) => {
+test('the startTicks option delays the first election, and leaderEnded(), which reports a stopped leader, shortens that delay', (t) => {
   const net = new TestNetwork({ size: 3, seed: 1, startTicks: 10_000 });
   net.tick(200);
   t.is(net.leader, undefined);

@@ -1,6 +1,7 @@
 /**
  * Tests the voting rules and election timeouts of a single Raft node, which receives hand-written
- * messages. Names in parentheses are similar tests in other projects. A "pitfall" is a numbered
+ * messages. A learner is a member that does not vote. A tick is the unit of time for a node's
+ * timers. Names in parentheses are similar tests in other projects. A "pitfall" is a numbered
  * category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
@@ -163,7 +164,7 @@ test('pitfall 1: a crash between a vote and its response never causes two votes 
   }
 });
 
-test('pitfall 2: a new term and its vote are persisted together, in one hard state', (t) => {
+test('pitfall 2: a new term and its vote are persisted together, in one write', (t) => {
   const node = follower({ hardState: { currentTerm: 1, votedFor: 'n3' } });
 
   node.raft.step(requestVote({ term: 2 }));

@@ -1,7 +1,8 @@
 /**
  * Tests leadership transfer, in which the leader brings a target node up to date and then sends it
- * TimeoutNow to start an election. Names in parentheses are similar tests in other projects. A
- * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * TimeoutNow to start an election. A learner is a member that receives the log but does not vote. A
+ * proposal is a new command for the log. Names in parentheses are similar tests in other projects.
+ * A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import {

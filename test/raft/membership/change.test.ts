@@ -1,6 +1,9 @@
 /**
  * Tests `changeConfiguration()`, the pure function that computes the next configuration from a list
- * of membership changes.
+ * of membership changes. A configuration lists the voters, and the learners, which receive the log
+ * but do not vote. A change of voters goes through a joint phase (a joint configuration), in which
+ * decisions need a majority of both the old and the new voters. "Dissertation" is Diego Ongaro's
+ * dissertation on Raft.
  */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';

@@ -1,6 +1,7 @@
 /**
- * Tests membership changes in randomized runs with network faults, crashes and slow disks. The
- * invariants in `harness/` are checked after every message delivery.
+ * Tests membership changes in randomized runs with network faults, crashes and slow disks. After
+ * every message delivery, `harness/` checks Raft's safety invariants, such as at most one leader
+ * per term, and that nodes with equal logs agree on the membership.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { seedsOf } from '../../support/seeds.js';

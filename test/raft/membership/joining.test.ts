@@ -1,6 +1,8 @@
 /**
  * Tests how a new node joins a Raft cluster as a learner, catches up, and is promoted to a voter. A
- * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * learner receives the log but does not vote. A configuration is the list of members that a node
+ * knows. `replicatedByAll` is the index up to which all members have stored the log. A "pitfall" is
+ * a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';
@@ -71,7 +73,7 @@ test('a learner that lags behind the commit index counts as caught up only for a
   t.false(n1.raft.isCaughtUp('n4'));
 });
 
-test('a learner that has not yet learned of its promotion votes, but does not campaign', (t) => {
+test('a learner that has not yet received its promotion grants votes, but does not campaign', (t) => {
   const { net, n1 } = led({ voters: ['n1', 'n2'], learners: ['n3'] });
   const n3 = net.node('n3');
   net.isolate('n3');
@@ -88,7 +90,7 @@ test('a learner that has not yet learned of its promotion votes, but does not ca
   t.is(n3.raft.votedFor, 'n2');
 });
 
-test('pitfall 10: a transfer to a learner that is being promoted waits until it has the promotion entry', (t) => {
+test('pitfall 10: a leadership transfer to a learner that is being promoted waits until it has the promotion entry', (t) => {
   const { net, n1 } = led({ learners: ['n4'] });
   net.drop = (message) => message.to === 'n4' && carries(message, 2);
 
@@ -103,7 +105,7 @@ test('pitfall 10: a transfer to a learner that is being promoted waits until it 
   t.deepEqual(net.leader?.raft.configuration, { voters: ['n1', 'n2', 'n3', 'n4'], learners: [] });
 });
 
-test('a node with an outdated configuration votes for, follows and reads from a leader that is not in it', (t) => {
+test('a node with an outdated configuration votes for, follows and reads from a leader that this configuration does not list', (t) => {
   const { net, n1 } = led({ joiners: ['n4'] });
   const n3 = net.node('n3');
   net.drop = ({ to, kind }) => to === 'n3' && kind === 'append-entries';

@@ -1,6 +1,8 @@
 /**
- * Tests removing and demoting members of a Raft cluster, including the leader itself. A quiescent
- * leader is an idle one that has stopped sending heartbeats.
+ * Tests removing and demoting members of a Raft cluster, including the leader itself. Demoting
+ * makes a voter a learner, which receives the log but does not vote. A quiescent leader is an idle
+ * one that has stopped sending heartbeats. `replicatedByAll` is the index up to which all members
+ * have stored the log. "Dissertation" is Diego Ongaro's dissertation on Raft.
  */
 import test from 'ava';
 import type { Message } from '../../../src/raft/index.js';
@@ -58,7 +60,7 @@ test('a leader that removes itself is not counted in the quorum, and commits its
   t.is(net.leader?.id, 'n2');
 });
 
-test('a removed leader hands over to the successor that it named, once that node has every entry', (t) => {
+test('a removed leader hands over to the successor that it named in its rejections, once that node has every entry', (t) => {
   const { net, n1 } = led();
   net.drop = (message) => isAcknowledgement(message, 'n2', 3);
   change(net, 'n1', remove('n1'));
@@ -72,7 +74,7 @@ test('a removed leader hands over to the successor that it named, once that node
   t.is(net.leader?.id, 'n3');
 });
 
-test('a removed leader never hands over to a learner, even if that has the longest log', (t) => {
+test('a removed leader never hands over to a learner, even if the learner has the longest log', (t) => {
   const { net, n1 } = led({ learners: ['n4'] });
   net.drop = (message) => message.from !== 'n4' && isAcknowledgement(message, message.from, 3);
   change(net, 'n1', remove('n1'));
@@ -97,7 +99,7 @@ test('removing a lagging follower advances replicatedByAll without a further wri
   t.is(n1.raft.replicatedByAll, 3);
 });
 
-test('a removed follower gets no final AppendEntries if the entry before its nextIndex was compacted', (t) => {
+test('a removed follower is not sent a final AppendEntries if the entries that it needs have been compacted', (t) => {
   const { net, n1 } = led({ inflightEntriesMax: 1 });
   net.drop = (message) => message.to === 'n3' || isAcknowledgement(message, 'n2', 5);
   for (const text of ['a', 'b']) net.propose('n1', text);

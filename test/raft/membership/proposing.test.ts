@@ -1,6 +1,10 @@
 /**
  * Tests when a Raft leader accepts a membership change, and how it takes the change through joint
- * consensus. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * consensus. A change of voters appends two entries. The first holds a joint configuration, in
+ * which decisions need a majority of both the old (outgoing) and the new voters. The final one ends
+ * that joint phase. A Ready batch is the result of `ready()`: what the Raft core needs its caller
+ * to store, send and apply. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';

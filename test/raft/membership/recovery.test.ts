@@ -1,6 +1,9 @@
 /**
- * Tests that a Raft node has the right configuration after a log truncation, a snapshot or a
- * restart. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * Tests that a Raft node has the right configuration (its membership: the voters and learners)
+ * after a log truncation, a snapshot or a restart. In the joint phase of a membership change,
+ * decisions need a majority of both the old and the new voters. `installed()` tells the Raft core
+ * that a snapshot from the leader was installed. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { Raft, type RaftOptions } from '../../../src/raft/index.js';

@@ -1,6 +1,7 @@
 /**
  * Tests the crash safety of examples/raft-over-tcp at specific moments that killing a process would
- * rarely hit.
+ * rarely hit. The example is a key-value server that runs balsa's Raft core over TCP, with its own
+ * log file.
  */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

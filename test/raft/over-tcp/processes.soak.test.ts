@@ -1,6 +1,7 @@
 /**
- * Tests examples/raft-over-tcp in real processes, with kills, pauses, torn log writes and invalid
- * input.
+ * Tests examples/raft-over-tcp in real processes that are killed and paused, find partly written
+ * logs, and receive invalid input. The example is a key-value server that runs balsa's Raft core
+ * over TCP, with its own log file.
  */
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';

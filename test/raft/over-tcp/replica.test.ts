@@ -1,5 +1,6 @@
 /**
  * Tests a single replica of examples/raft-over-tcp. The tests act as its peers and drive its clock.
+ * The example is a key-value server that runs balsa's Raft core over TCP, with its own log file.
  */
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -76,7 +77,7 @@ test('the TCP example rejects a write on a follower as not-leader, and names the
   t.deepEqual(await peek(replica.set('key', 'ours')), { ...rejection, leaderId: 'n2' });
 });
 
-test('the TCP example compares terms to resolve writes after a leader change', async (t) => {
+test('after a leader change, a pending write in the TCP example succeeds only if the entry committed at its index has its term', async (t) => {
   const { deliver, replies } = await startWithWrites(t);
   const next = { ...append, term: 2, prevLogIndex: 2, prevLogTerm: 1, entries: [entry(3, 2)] };
   await deliver(next);
@@ -105,7 +106,7 @@ for (const winner of ['earlier', 'later']) {
   });
 }
 
-test('the TCP example reports a write as unknown if a snapshot covers its index', async (t) => {
+test("the TCP example reports a pending write's outcome as unknown if a snapshot from the leader covers its index", async (t) => {
   const { deliver, replies } = await startWithWrites(t);
   const part = { kind: 'install-snapshot', offset: 0, bytes: Buffer.from('[]'), isLast: true };
 
@@ -124,7 +125,7 @@ test('the TCP example times out the writes of a leader that is cut off', async (
   t.deepEqual(await replies(), Array(2).fill({ outcome: 'unknown', reason: 'timeout' }));
 });
 
-test('the TCP example times out a confirmed read at a follower that is cut off', async (t) => {
+test('the TCP example times out a read on a follower that learns which index to wait for, but is cut off before it gets there', async (t) => {
   const { replica, sent, deliver, tick } = start(t);
   await deliver({ ...append, term: 1 });
   const read = replica.get('key');

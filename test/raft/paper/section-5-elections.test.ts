@@ -125,7 +125,7 @@ test('§5.2: the winner of an election sends heartbeats, so every server learns 
   for (const { raft } of net.nodes.values()) t.is(raft.leaderId, 'n2');
 });
 
-test('§5.2: a candidate recognises a leader with a term at least as large as its own', (t) => {
+test('§5.2: a candidate recognizes a leader with a term at least as large as its own', (t) => {
   const equal = candidate();
   const larger = candidate();
 

@@ -1,6 +1,7 @@
 /**
  * Tests the rules for log replication, membership, compaction and reads in sections 5.3, 5.4.2, 6,
- * 7 and 8 of the Raft paper, with one test per rule.
+ * 7 and 8 of the Raft paper, with one test per rule. A joint configuration is the intermediate step
+ * of a membership change, and a learner is a member that does not vote.
  */
 import test from 'ava';
 import { append, appended, only, requestVote } from '../harness/messages.js';

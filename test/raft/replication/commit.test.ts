@@ -1,8 +1,9 @@
 /**
  * Tests how leaders and followers advance the commit index, and how followers acknowledge entries.
- * An entry is "verified" once it is known to match the current leader's log. Names in parentheses
- * are similar tests in other projects. A "pitfall" is a numbered category of bugs in
- * docs/internals/mutation-tests.md.
+ * An entry is "verified" once it is known to match the current leader's log. A new leader first
+ * appends a no-op entry. A ReadIndex response tells a follower at which index it may serve a read.
+ * Names in parentheses are similar tests in other projects. A "pitfall" is a numbered category of
+ * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { append, appended, heartbeat, only, readIndexAnswer } from '../harness/messages.js';
@@ -185,7 +186,7 @@ test('pitfall 18: every entry is committed, however slowly and unevenly the disk
   for (const { raft } of net.nodes.values()) t.is(raft.commitIndex, 31);
 });
 
-test('consecutive acknowledgements in one batch are merged into the newest, but not across a rejection', (t) => {
+test('consecutive acknowledgements that a follower has not yet sent are merged into the newest, but not across a rejection', (t) => {
   const node = follower();
   node.raft.step(append({ term: 1, terms: [1] }));
   node.raft.step(append({ term: 1, prev: [1, 1], terms: [1] }));
@@ -220,7 +221,7 @@ test('an acknowledgement is not merged with a later one that has a lower index o
   );
 });
 
-test('a heartbeat carries no commit index beyond what its follower has acknowledged', (t) => {
+test('the commit index in a heartbeat never exceeds the index that its follower has acknowledged', (t) => {
   const node = leader();
   node.propose('x');
   node.step(appended({ term: 1, matchIndex: 2, from: 'n2' }));

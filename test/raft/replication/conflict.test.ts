@@ -1,8 +1,9 @@
 /**
  * Tests how a follower's conflicting log entries are detected and replaced by the leader's. An
- * entry is "verified" once it is known to match the current leader's log. Names in parentheses are
- * similar tests in other projects. A "pitfall" is a numbered category of bugs in
- * docs/internals/mutation-tests.md.
+ * entry is "verified" once it is known to match the current leader's log. A probe is an
+ * AppendEntries with which the leader searches for the last index at which the two logs match.
+ * Names in parentheses are similar tests in other projects. A "pitfall" is a numbered category of
+ * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import type { MessageOf } from '../../../src/raft/index.js';
@@ -290,7 +291,7 @@ for (const { prev, terms, expected, success } of [
   { prev: [6, 3], terms: [3, 4], expected: [3, 3, 4], success: true },
   { prev: [2, 1], terms: [1, 2], expected: [3, 3], success: true },
 ] as const) {
-  test(`pitfall 24: with a snapshot at index/term 5/2, AppendEntries after ${prev.join('/')} gets success: ${success}`, (t) => {
+  test(`pitfall 24: on a follower whose snapshot ends at index/term 5/2, AppendEntries that follows ${prev.join('/')} gets success: ${success}`, (t) => {
     const node = follower({
       base: { index: 5, term: 2 },
       terms: [3, 3],

@@ -1,7 +1,8 @@
 /**
  * Tests that votes and log entries count only once they are persisted, using slow disks and
  * crashes. `stableIndex` is the last persisted index, and `durable()` reports a completed write to
- * the Raft core. Names in parentheses are similar tests in other projects. A "pitfall" is a
+ * the Raft core. `ready()` returns what to persist next as a numbered Ready batch, and `durable()`
+ * may name that batch. Names in parentheses are similar tests in other projects. A "pitfall" is a
  * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
@@ -117,7 +118,7 @@ test('pitfall 17: a majority of followers can commit an entry before the leader 
   t.is(node.raft.status().stableIndex, 1);
 });
 
-test('pitfall 17: an index that is written three times on a slow disk is stable only after the last write (etcd …append_aba_race)', (t) => {
+test('pitfall 17: an index that is written three times on a slow disk counts as persisted only after the last write (etcd …append_aba_race)', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.step(append({ term: 1, from: 'n2', terms: [1] }));

@@ -1,8 +1,11 @@
 /**
  * Tests flow control in log replication. The in-flight window limits how many unacknowledged
  * entries and bytes a leader sends to a follower. A leader probes a follower with one message at a
- * time until their logs match, and then streams entries. Names in parentheses are similar tests in
- * other projects. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * time until their logs match, and then streams entries.
+ *
+ * A proposal is a new command for the log, and `uncommittedBytesMax` limits the total size of the
+ * uncommitted ones. Names in parentheses are similar tests in other projects. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import { appended, heartbeatAnswer, only } from '../harness/messages.js';
@@ -103,7 +106,7 @@ test('the in-flight counters return to zero once everything is acknowledged, eve
 
 for (const isCompacted of [false, true]) {
   const what = isCompacted ? ', even after log compaction' : '';
-  test(`a follower whose full window was lost catches up without a further write${what} (etcd replicate_pause)`, (t) => {
+  test(`a follower that lost a whole window of entries catches up without a further write${what} (etcd replicate_pause)`, (t) => {
     const net = new TestNetwork({ size: 3, inflightEntriesMax: 3 });
     net.elect('n1');
     net.propose('n1', 'first');
@@ -138,7 +141,7 @@ test('while a probe is outstanding, the leader sends no further entries to that 
   t.is(progressOf(node, 'n2').state, 'probe');
 });
 
-test('uncommittedBytesMax rejects further proposals, except empty ones (etcd TestUncommittedEntryLimit)', (t) => {
+test('at uncommittedBytesMax, the leader rejects further proposals, except empty ones (etcd TestUncommittedEntryLimit)', (t) => {
   const node = streaming({ uncommittedBytesMax: 1024 });
   for (let i = 0; i < 1024; i += 1) t.true(node.propose('x').accepted);
 
@@ -187,7 +190,7 @@ test('a leader that reached uncommittedBytesMax accepts proposals again when it 
   t.true(net.propose('n1', text(10)).accepted);
 });
 
-test('a follower marked unreachable streams again after one heartbeat (etcd …recovers_from_probing)', (t) => {
+test('the leader resumes streaming to a follower that was marked unreachable after one heartbeat (etcd …recovers_from_probing)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.tick(2);

@@ -1,5 +1,7 @@
 /**
  * Tests the Raft core's in-memory log of entry metadata, mostly by comparing it with a plain array.
+ * `lastPossibleMatch()` finds the last entry that could match another node's log. `baseTerm` is the
+ * term of the entry before the first stored one, and `stableIndex` is the last persisted index.
  */
 import test from 'ava';
 import fc from 'fast-check';

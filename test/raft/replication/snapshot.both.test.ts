@@ -1,7 +1,10 @@
 /**
  * Tests InstallSnapshot (§7), which sends a snapshot in parts to a follower that needs compacted
- * entries: resuming a transfer, lost and duplicated parts, and conflicts with the follower's log. A
- * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
+ * entries: resuming a transfer, lost and duplicated parts, and conflicts with the follower's log.
+ * The caller of the Raft core reports a finished install with `installed()`, and a deleted snapshot
+ * with `snapshotGone()`. A Ready batch is the result of `ready()`: what the Raft core needs its
+ * caller to store, send and apply. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 import fc from 'fast-check';
 import { InvariantError } from '../../../src/raft/index.js';
@@ -123,7 +126,7 @@ test('if the snapshot being sent is missing and there is no newer one, the later
   t.deepEqual(partsOf(node), [[5, 0]]);
 });
 
-test('a late snapshotGone() starts no transfer to a follower that has already installed the snapshot', (t) => {
+test('a late snapshotGone() does not start a transfer to a follower that has already installed the snapshot', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal), appended({ term: 2, matchIndex: 5, prevLogIndex: 5 }));
   node.sent();
@@ -225,7 +228,7 @@ test("pitfall 23: a snapshot that is older than the follower's state is not inst
   t.throws(() => node.raft.installed(4, 2), { instanceOf: InvariantError });
 });
 
-test("pitfall 23: entries that arrive with a snapshot's last part and go beyond it supersede it", (t) => {
+test('pitfall 23: a snapshot is not installed if committed entries beyond its index arrive together with its last part', (t) => {
   const node = follower({ terms: [1, 1], hardState: { currentTerm: 2 } });
   const entries = append({ term: 2, prev: [2, 1], terms: [1, 1, 1, 1], leaderCommit: 6 });
   const snapshot = installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 });
@@ -249,7 +252,7 @@ test('pitfall 23: a snapshot is not installed if entries are committed up to exa
   t.deepEqual([node.raft.commitIndex, node.installs], [5, 0]);
 });
 
-test('installed() sends no acknowledgement for a snapshot that no leader sent', (t) => {
+test('installed() does not send an acknowledgement for a snapshot that did not come from a leader', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
 
   node.raft.installed(5, 1);

@@ -1,7 +1,7 @@
 /**
- * Tests the conversion between the binary frames that nodes exchange and readable JSON records. The
- * records use the message names of the chistributed course project, in which a forwarded write is a
- * `redirectSet`.
+ * Tests the conversion between the binary frames (messages) that nodes exchange and readable JSON
+ * records. The records use the message names of chistributed, a simulator for a university course
+ * (see docs/chistributed.md), in which a forwarded write is a `redirectSet`.
  */
 import test from 'ava';
 import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
@@ -162,7 +162,7 @@ test('the response to a redirectSet contains an error if the leader rejected it'
   });
 });
 
-test('a client frame has no record, and a record of an unknown type has no frame', (t) => {
+test('a frame for a client cannot be converted to a record, nor a record of an unknown type to a frame', (t) => {
   t.is(recordOf(frame(clientFrame.leaderHint, Buffer.alloc(16))), undefined);
   t.is(frameOfRecord({ type: 'hello', fields: {} }), undefined);
 });
@@ -210,7 +210,7 @@ test('a record shows a JSON value as data, and a plain-text value as a string', 
   ]);
 });
 
-test('a record truncates a value whose printed size doubles at each nesting level', (t) => {
+test('a value with shared references, whose printed size doubles at each nesting level, is truncated in a record', (t) => {
   let value: unknown = 1;
   for (let level = 0; level < 100; level += 1) value = [value, value];
 

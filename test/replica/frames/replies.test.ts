@@ -1,6 +1,7 @@
 /**
- * Tests `Replies`, which sends a node's responses to clients. If a client's ring buffer is full, it
- * queues the responses and stops reading that client's requests.
+ * Tests `Replies`, which sends a node's responses to clients. If a client's ring buffer (its
+ * bounded message queue in shared memory) is full, it queues the responses and stops reading that
+ * client's requests. A seed in a title identifies the simulator run that found the bug.
  */
 import test from 'ava';
 import { clientFrame, rejectionCode } from '../../../src/protocol/frames.js';
@@ -76,7 +77,7 @@ for (const [kind, reason] of [
   });
 }
 
-test('when a client exits with queued responses, the node stops blocking its requests (seed 2640015491210)', (t) => {
+test('when a client exits with queued responses, the node no longer blocks requests from its actor id (seed 2640015491210)', (t) => {
   const held = new Set<number>();
   const exchange = {
     channel: () => new Narrow(),

@@ -161,7 +161,7 @@ test('every kind of message has a unique code, a name, and an example in this fi
   t.is(frameName(63), 'kind-63');
 });
 
-test('when AppendEntries is encoded, entries that are not yet stored override the end of the stored log', (t) => {
+test('AppendEntries is encoded from the entries that are not yet stored, where they replace the end of the stored log', (t) => {
   const append = messages[0] as Message;
   const [first, ...rest] = entries as [Entry, ...Entry[]];
   const stale = (at: number): number => (at === first.index ? 7 : 6);

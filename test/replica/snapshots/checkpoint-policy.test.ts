@@ -1,6 +1,10 @@
 /**
  * Tests the rules for when a node takes a checkpoint, which means saving a snapshot so that its log
  * can be trimmed. A log is "crowded" when it is more than half full.
+ *
+ * `checkpointBytes` is the log size at which a checkpoint is normally due. Unless that option is
+ * set explicitly, the threshold adapts to the size of the state and to bursts of writes. A tick is
+ * the unit of time for a node's timers.
  */
 import test from 'ava';
 import {

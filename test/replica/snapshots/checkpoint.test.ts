@@ -1,8 +1,9 @@
 /**
  * Tests how a node writes snapshots incrementally, and how they interact with writes, installs and
  * closing. A checkpoint is a snapshot that is saved so that the log can be trimmed. An export is
- * one that is streamed to a reader as a backup. A "pitfall" is a numbered category of bugs in
- * docs/internals/mutation-tests.md.
+ * one that is streamed to a reader as a backup. A node installs a snapshot when it replaces its
+ * state with one from the leader. A tick is the unit of time for a node's timers. A "pitfall" is a
+ * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
 import type { Raft } from '../../../src/raft/index.js';
@@ -90,7 +91,7 @@ function exporting(snapshotBytesMax = 2 ** 23) {
   return { storage, checkpoint, queue, job: queue('first') };
 }
 
-test('an export that is queued while a snapshot is in progress is served automatically by the next one', async (t) => {
+test('an export that is requested while a snapshot is in progress is served by the next snapshot', async (t) => {
   const { checkpoint, queue, job } = exporting();
   t.true(checkpoint.step(1));
 
@@ -175,7 +176,7 @@ test('a small state is saved even if its old revisions do not fit in the snapsho
   t.is(storage.log.snapshotIndex, 100);
 });
 
-test('writes in one loop iteration share the remaining log space, even before they are stored', (t) => {
+test('writes accepted in one loop iteration count against the free log space even before they are stored', (t) => {
   const { entryBytesMax } = limits;
   const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
   const space = new LogSpace({ raft, storage, limits });
@@ -247,7 +248,7 @@ test('an export pauses for a slow reader, and continues once the reader has caug
   t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
 });
 
-test('a stalled reader does not delay a checkpoint, and still receives the whole export', (t) => {
+test('a stalled reader of an export does not delay a checkpoint, and still receives the whole export', (t) => {
   const { storage, machine, checkpoint, parts, fetch } = streaming();
 
   checkpoint.recordApplied(limits.checkpointBytes, 1);
@@ -258,7 +259,7 @@ test('a stalled reader does not delay a checkpoint, and still receives the whole
   t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
 });
 
-test('a reader with setsPace does delay the snapshot, even if a checkpoint is due', (t) => {
+test('if an export has setsPace set, its stalled reader does delay the snapshot, even if a checkpoint is due', (t) => {
   const { storage, checkpoint, stream, fetch } = streaming();
   stream.setsPace = true;
 

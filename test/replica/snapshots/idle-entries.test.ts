@@ -66,7 +66,7 @@ for (const size of [1, 3]) {
   });
 }
 
-test('a cluster whose log files are already small appends no no-op entries after another write', async (t) => {
+test('a cluster whose log files are already small does not append no-op entries after another write', async (t) => {
   const world = await afterBurst();
   await pass(world, shrinkMs);
   await write(world, 1);

@@ -1,7 +1,8 @@
 /**
  * Tests `Pace`, the token bucket that throttles background work such as saving and sending
  * snapshots. While clients are writing, all such work shares one budget. Otherwise it runs at full
- * speed.
+ * speed. A tick is the unit of time for a node's timers. A partial snapshot refers to the keys in
+ * the store's memory instead of copying them. It cannot be sent to a follower.
  */
 import test from 'ava';
 import { costOf, Pace } from '../../../src/replica/snapshots/pace.js';
@@ -61,7 +62,7 @@ function* pieces(count: number, state = { read: 0, isClosed: false }) {
   }
 }
 
-test('the time it takes to read files back depends on the budget, not on the number of loop iterations', (t) => {
+test('the time it takes to verify stored files depends on the budget, not on the number of loop iterations', (t) => {
   const { pace, pass } = busyNode();
   const work = pace.run(pieces(400), costOf.reading);
 
@@ -164,7 +165,7 @@ test('a throttled snapshot transfer finishes even if the writes stop in the midd
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test("a snapshot part that does not fit in the link's buffer is retried at the next tick @slow", (t) => {
+test("a snapshot part that does not fit in the follower's message buffer is resent at the next tick @slow", (t) => {
   const { fleet, leader, away, parts } = fleetWithLaggard();
   const link = leader.links.get(away.actor);
   const begin = link.begin.bind(link);

@@ -1,7 +1,7 @@
 /**
  * Tests partial snapshots on nodes with in-memory storage. A partial snapshot does not copy the
  * keys, but refers to their versions in the store's memory, which therefore cannot be freed until
- * the next snapshot.
+ * the next snapshot. `checkpointBytes` is the log size at which a node normally saves a snapshot.
  */
 import test from 'ava';
 import { openMemoryStorage } from '../../../src/storage/index.js';

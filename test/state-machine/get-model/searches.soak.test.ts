@@ -2,6 +2,10 @@
  * Tests, with the Spin model checker, that a `get` served from shared memory is never stale or
  * wrong. `get.pml` contains the model and its limits. To validate the model, each flaw disables one
  * safeguard and must cause a violation, and each goal is a kind of read that must be reachable.
+ *
+ * A search explores every interleaving of a few events, such as writes, elections and restarts. A
+ * slot is a node's position in shared memory, which a later node may reuse. `get.pml` describes
+ * each flaw.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
  * Tests how the state machine expires keys that have `ttlMs`. A run is the time from opening a
- * cluster to closing it.
+ * cluster to closing it. A data format is a numbered version of the on-disk layout (see
+ * docs/compatibility.md).
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -65,7 +66,7 @@ sized(
   },
 );
 
-test('a leader change or a new run does no per-key work for keys with a TTL', (t) => {
+test('the work done for a leader change or a new run does not depend on the number of keys with a TTL', (t) => {
   const machine = started();
   apply(machine, 2, { commands: Array.from({ length: 5_000 }, (_, at) => setFor(`${at}`, 9_000)) });
 

@@ -1,6 +1,8 @@
 /**
  * Tests that the state machine expires leases according to the timestamps that leaders write to the
- * log, and never by a node's own clock.
+ * log, and never by a node's own clock. A thread's lease normally lasts as long as the thread that
+ * owns it. A session is the nodes' record of one client's recent writes, each with a serial number,
+ * which lets them recognize a retry instead of applying it twice.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -94,7 +96,7 @@ test('after an election, every lease gets its full TTL again, however long the e
   t.deepEqual(pass(machine, 4, 5100, 2), []);
 });
 
-test("a thread's lease does not expire, until an explicit renewal starts its TTL", (t) => {
+test("a thread's lease has no expiry time until a renew command starts its TTL", (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [lease(100, 'run 7 1'), under('a', 1)], timeMs: 0 });
   t.deepEqual(pass(machine, 2, 1e9), ['a']);

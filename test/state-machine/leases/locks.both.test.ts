@@ -1,6 +1,7 @@
 /**
  * Tests the state machine's locks: wait queues, fencing tokens, and what happens in a new run
- * (after the cluster is closed and reopened).
+ * (after the cluster is closed and reopened). A fencing token is a number that increases with each
+ * new holder of a lock.
  */
 import fc from 'fast-check';
 import { localLeaseState } from '../../../src/protocol/lease-update.js';
@@ -75,7 +76,7 @@ sized(
   },
 );
 
-test('a fencing token is higher than that of a lock that data format 2 stored as a key', (t) => {
+test("a new lock's fencing token is higher than that of a lock that an early release (data format 2) stored as a key", (t) => {
   const machine = new StateMachine();
   const [old] = apply(machine, 1, { commands: [set('report/1', null)] });
 

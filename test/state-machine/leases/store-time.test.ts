@@ -1,7 +1,8 @@
 /**
  * Tests the store's three clocks (for TTLs, for sessions, and the wall clock) when the system's
  * wall clock jumps and when a new run starts. A run is the time from opening a cluster to closing
- * it.
+ * it. Sessions are the records by which nodes recognize a retried write, and they expire after a
+ * time.
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -56,7 +57,7 @@ test("between runs, the session clock advances only by the time that the compute
   }
 });
 
-test('a run whose wall clock is behind continues from where the last run ended', (t) => {
+test('if the wall clock is behind when a new run starts, the clocks continue from where the last run ended', (t) => {
   const time = running();
 
   const next = { run: 'second', clockMs: 5_000, offsetMs: epochMs - dayMs };
@@ -70,7 +71,7 @@ test('a run whose wall clock is behind continues from where the last run ended',
   );
 });
 
-test('after the wall clock is set back a little, time runs at half speed until it matches again', (t) => {
+test("after the system's wall clock is set back a little, the store's wall clock runs at half speed until they match again", (t) => {
   const time = running();
   time.correctWallClock(epochMs - 400);
 

@@ -1,6 +1,7 @@
 /**
  * Tests defragmentation of the store's memory, which moves values so that the space freed by values
- * of one size can be reused for another size.
+ * of one size can be reused for another size. A partial snapshot refers to the keys in the store's
+ * memory instead of copying them.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { viewOf } from '../../../src/protocol/bytes.js';

@@ -1,6 +1,6 @@
 /**
- * Tests how long the store keeps old revisions. A pin keeps a revision unconditionally, while a
- * hold keeps it only up to `historyBytesMax`.
+ * Tests how long the store keeps old revisions (its history), until compaction discards them. A pin
+ * keeps a revision unconditionally, while a hold keeps it only up to `historyBytesMax`.
  */
 import test from 'ava';
 import { History } from '../../../src/state-machine/keys/history.js';

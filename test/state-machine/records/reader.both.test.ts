@@ -1,9 +1,12 @@
 /**
  * Tests `StoreReader`, which reads keys directly from the leader's shared memory while the leader
  * keeps writing. If it cannot guarantee a correct result, it reports 'unreadable' or 'outdated',
- * and the client must read another way. Each node publishes the highest term that it has promised,
- * so that a reader can tell whether the leader may have been replaced. A "pitfall" is a numbered
- * category of bugs in docs/internals/mutation-tests.md.
+ * and the client must read another way. `begin()` chooses a revision, and `copy()` reads a key at
+ * that revision.
+ *
+ * Each node publishes the highest term that it has seen (its promised term), so that a reader can
+ * tell whether the leader may have been replaced. A "pitfall" is a numbered category of bugs in
+ * docs/internals/mutation-tests.md.
  */
 
 import { once } from 'node:events';
@@ -89,7 +92,7 @@ test('after begin(), copy() returns each key as it was at that time, despite lat
   );
 });
 
-test('copy() is outdated if its revision was compacted or its node has restarted', (t) => {
+test("copy() reports 'outdated' if its revision was compacted or its node has restarted", (t) => {
   const nodes = threeNodes();
   const [{ machine, memory }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -124,7 +127,7 @@ function interleaved<T>(act: () => T, step: (loads: number) => void): T {
   }
 }
 
-test('copy() of a compacted revision is outdated, even if the node restarts at any point during the copy', (t) => {
+test("copy() reports 'outdated' for a compacted revision, even if the node restarts at any point during the copy", (t) => {
   const copies = [];
 
   for (let at = 1, hasRestarted = true; hasRestarted; at += 1) {
@@ -148,7 +151,7 @@ test('copy() of a compacted revision is outdated, even if the node restarts at a
   t.deepEqual(new Set(copies), new Set(['outdated']));
 });
 
-test('copy() at any step of a snapshot install returns either the right value or outdated', (t) => {
+test("copy() returns either the right value or 'outdated' at any step of a snapshot install", (t) => {
   const nodes = threeNodes();
   const [{ machine }, { machine: successor }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -184,7 +187,7 @@ test('past revisions are readable from the last compaction up to the current rev
   t.deepEqual(readAll(), [no, no, undefined, 4, no, no]);
 });
 
-test('a past revision is unreadable if very many newer versions of the key precede it', (t) => {
+test('a past revision of a key is unreadable if the reader would have to skip very many newer versions to reach it', (t) => {
   const nodes = threeNodes();
   const reader = new StoreReader(memoriesOf(nodes));
 

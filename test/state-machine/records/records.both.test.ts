@@ -106,7 +106,7 @@ test('deleting a key does not affect another key with the same hash', (t) => {
 });
 
 soak(
-  'of 100,000 keys that grow the table, the remaining half are found after the others are deleted',
+  'after 100,000 keys are inserted and half of them are deleted, exactly the other half is found',
   (t) => {
     const records = new TextRecords();
     const count = 100_000;
@@ -139,7 +139,7 @@ test('new keys reuse the gaps that deleted keys leave in memory', (t) => {
   t.true(texts.memory.count <= full + 10, `${full} pages became ${texts.memory.count}`);
 });
 
-test('overwriting the same keys repeatedly does not grow the memory once the history is full @slow', (t) => {
+test('overwriting the same keys repeatedly does not grow the memory once the retained old versions have reached their limit @slow', (t) => {
   const records = new TextRecords();
   const write = (count: number): void => {
     for (let i = 0; i < count; i += 1) {

@@ -1,6 +1,9 @@
 /**
  * Tests that retries are still deduplicated after a named session has been evicted to make space
- * for others. The store remembers the highest serial number of each evicted name.
+ * for others. The store remembers the highest serial number of each evicted name. A session is the
+ * nodes' record of one client's recent writes, each with a serial number, which lets them recognize
+ * a retry instead of applying it twice. An application names a session with `once: { session,
+ * serial }`. A data format is a numbered version of the on-disk layout (see docs/compatibility.md).
  */
 import test from 'ava';
 import fc from 'fast-check';
@@ -42,7 +45,7 @@ class Shop {
   }
 }
 
-test('an evicted session does not reapply a serial number that it has seen, however often it is evicted', (t) => {
+test('a write is not applied again when it is retried, however often its session was evicted in between', (t) => {
   const shop = new Shop();
   shop.write('ann', 5);
 
@@ -107,7 +110,7 @@ test('a snapshot contains the evicted names as they were when it started @slow',
   t.is(heir.write('order 7', 2), 'ok');
 });
 
-test('in a log in data format 2, a retry after eviction is applied again, as in that release', (t) => {
+test('in a log in data format 2, a retry after eviction is applied again, as in the release that wrote the log', (t) => {
   const shop = new Shop();
   shop.write('ann', 1, [pay], {});
   shop.fill('others');
@@ -117,7 +120,7 @@ test('in a log in data format 2, a retry after eviction is applied again, as in 
   t.is(shop.paid, 2);
 });
 
-test('under random adds and takes, EvictedNames behaves like a map from names to their highest serial numbers @slow', (t) => {
+test('under random calls of add() and take(), EvictedNames behaves like a map from names to their highest serial numbers @slow', (t) => {
   const step = fc.record({ name: fc.nat(5_000), serial: fc.nat(9), isTaken: fc.boolean() });
   const property = fc.property(fc.array(step, { minLength: 3_000, maxLength: 6_000 }), (steps) => {
     const table = new EvictedNames();

@@ -1,7 +1,11 @@
 /**
- * Tests the limits on the responses that sessions cache for retries: 4 MiB per session and 64 MiB
- * in total. Above a limit, a batch is deferred, which means that it is not applied and the client
- * must send it again. A client that does not call `own()` behaves like one from 0.5.0.
+ * Tests the limits on cached responses. A session is the nodes' record of one client, and caches
+ * each response until the client acknowledges it, in case the write is retried. The limits are 4
+ * MiB per session and 64 MiB in total.
+ *
+ * Above a limit, a batch (the commands of one request) is deferred, which means that it is not
+ * applied and the client must send it again. A client is silent while it sends nothing. In these
+ * tests, a client that does not call `own()` behaves like one from release 0.5.0.
  */
 import test from 'ava';
 import { copyOf } from '../../../src/protocol/bytes.js';
@@ -74,7 +78,7 @@ class Nodes {
   }
 }
 
-test('once a session caches over 4 MiB, its batches are deferred until it has acknowledged every deferral', (t) => {
+test('once a session caches over 4 MiB, its batches are deferred until the client has acknowledged every deferred batch', (t) => {
   const nodes = new Nodes(['', '']);
   t.is(nodes.send(1, 1, failing(8)), 'mismatch');
   t.is(nodes.send(1, 9, failing(1)), 'mismatch');
@@ -102,7 +106,7 @@ test('batches are never deferred for a client or a log from an earlier release',
   }
 });
 
-test('above 64 MiB in total, only large responses are deferred, and only long-silent clients lose cached ones @slow', (t) => {
+test('above 64 MiB in total, only batches with large responses are deferred, and only clients silent for a minute lose cached responses @slow', (t) => {
   const nodes = new Nodes(Array(8).fill(''));
   nodes.send(7, 1, adding);
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
@@ -168,7 +172,7 @@ for (const name of ['', 'import']) {
   });
 }
 
-test('a session that drops its cached responses remembers its deferrals, so no later batch overtakes them', (t) => {
+test('a session that drops its cached responses still remembers a deferred batch, so that no later batch is applied before it', (t) => {
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
   const writer = new ResponseWriter();
   for (const [at, code] of [outcome.done, outcome.deferred].entries()) {

@@ -1,6 +1,11 @@
 /**
  * Tests client sessions, which cache responses by serial number so that a retried write is applied
  * only once, and the table that expires and evicts sessions.
+ *
+ * A client registers to get a session, optionally under a name that lets it resume the session
+ * later. It sends its commands in batches. The serial window is the range of recent serial numbers
+ * that a session remembers. A data format is a numbered version of the on-disk layout (see
+ * docs/compatibility.md).
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
@@ -150,7 +155,7 @@ test('in older data formats, more than 64 MiB of cached responses evicts the lea
   t.deepEqual(idsOf(table), [3, 1]);
 });
 
-test('unnamed sessions never evict a named session @slow', (t) => {
+test('registering unnamed sessions never evicts a named session @slow', (t) => {
   const table = tableOf(0, { sessionsMax: 2 });
   const { clientId } = table.register('worker', 0);
   for (let count = 0; count < 10; count += 1) {

@@ -153,7 +153,7 @@ test.serial(
 );
 
 test.serial(
-  'after a directory was locked, Node.js still resolves symlinked modules to their real paths',
+  'locking a directory does not stop Node.js from resolving symlinked modules to their real paths',
   async (t) => {
     const directory = directoryOf(t);
     const place = (...names: string[]): string => join(directory, ...names);

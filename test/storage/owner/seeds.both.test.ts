@@ -1,6 +1,7 @@
 /**
  * Tests the data directory lock in a simulation with killed and frozen processes, cleanup jobs that
- * delete files, and operators who unlock a directory by mistake.
+ * delete files, and operators who unlock a directory by mistake. The owner is the process that
+ * holds the lock.
  */
 import test from 'ava';
 import { runSeeds } from '../../lab/sim/ownership/simulation.js';

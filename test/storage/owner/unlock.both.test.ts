@@ -37,7 +37,7 @@ const claimsIn = (directory: string) =>
 for (const shared of [false, true]) {
   const register = shared ? soak : test.serial;
   register(
-    `the balsa unlock command in the error frees a store that a lost machine had locked (shared: ${shared}) @slow`,
+    `the 'balsa unlock' command that the error suggests frees a store that an unreachable machine had locked (shared: ${shared}) @slow`,
     async (t) => {
       const dataDir = join(directoryOf(t), 'data');
       const options = { dataDir, shared, threads: 0 };
@@ -341,7 +341,7 @@ test.serial('a shared store recreates its sockets each time they are deleted @sl
 });
 
 soak(
-  'the filter in the docs copies a data directory that contains sockets, and the copy can be opened',
+  'copying a data directory with the filter from docs/operations/data-directory.md skips its sockets, and the copy can be opened',
   async (t) => {
     const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
     await using store = await openStore({ dataDir, shared: true, threads: 0 });
@@ -357,7 +357,7 @@ soak(
   },
 );
 
-test('revoking a lock does not remove a new lock that a data format 1 process has taken in the meantime', async (t) => {
+test('unlocking a directory does not remove a new lock that a process of an early release (data format 1) has just taken', async (t) => {
   const directory = directoryOf(t);
   const lock = (number: number, pid: number): void => {
     const holder = JSON.stringify({ host: 'elsewhere', pid });

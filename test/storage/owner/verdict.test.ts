@@ -1,7 +1,8 @@
 /**
  * Tests when a process may take over a locked data directory. It needs proof that the owner is
  * dead. The outcome is 'taken' with that proof, 'in use' if the owner is alive, and 'unproven' if
- * neither can be shown.
+ * neither can be shown. An owner listens on a socket in the directory to show that it is alive, but
+ * a cleanup job may delete that socket.
  */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
@@ -71,7 +72,7 @@ for (const [title, first, fate, second, expected] of cases) {
   });
 }
 
-test("an owner gives up its lock if an earlier release took the directory while the owner's socket was missing", async (t) => {
+test("an owner gives up its lock if a process of an earlier release took the directory while the owner's socket was missing", async (t) => {
   const kernel = new SimulatedKernel({ time: new VirtualTime(), prng: new Prng(1) });
   const owner = kernel.spawn();
   owner.files.makeDirectory('/data');
