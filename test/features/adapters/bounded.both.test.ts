@@ -1,6 +1,7 @@
 /**
- * Tests the Keyv and unstorage adapters with the `bytesMax` option, which stores their entries in a
- * size-limited cache.
+ * Tests the adapters for the storage libraries Keyv and unstorage with the `bytesMax` option, which
+ * stores their entries in a size-limited cache. The cache splits a large value into several keys,
+ * called chunks.
  */
 import { Keyv } from 'keyv';
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';

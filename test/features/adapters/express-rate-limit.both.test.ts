@@ -1,6 +1,7 @@
 /**
  * Tests `RateLimitStore`, the adapter for express-rate-limit. Several instances on one store
- * represent several processes.
+ * represent several processes. The limiter counts each client's requests within a window of
+ * `windowMs`.
  */
 import { once } from 'node:events';
 import test from 'ava';
@@ -178,20 +179,23 @@ soak('no request is lost or counted twice while leaders crash', async (t) => {
   );
 });
 
-soak('many expired windows leave no key behind, even with late decrements', async (t) => {
-  await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
-  const limiter = limiterOn(store, 20);
+soak(
+  'after 5,000 windows expire, no key is left in the store, even if decrement() is called late',
+  async (t) => {
+    await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
+    const limiter = limiterOn(store, 20);
 
-  await Promise.all(
-    upTo(5_000).map(async (client) => {
-      await limiter.increment(String(client));
-      for (const _ of upTo(3)) await limiter.decrement(String(client));
-    }),
-  );
+    await Promise.all(
+      upTo(5_000).map(async (client) => {
+        await limiter.increment(String(client));
+        for (const _ of upTo(3)) await limiter.decrement(String(client));
+      }),
+    );
 
-  t.true((await store.count()) > 0);
-  await emptied(store);
-});
+    t.true((await store.count()) > 0);
+    await emptied(store);
+  },
+);
 
 onEachStore(
   "an object without a custom toString() is rejected as a key, so such objects can't share a counter",

@@ -1,6 +1,7 @@
 /**
  * Tests `SessionStore`, the adapter for express-session, by calling it as express-session and
- * applications do. Some tests also cover `FastifySessionStore`.
+ * applications do. Some tests also cover `FastifySessionStore`. Fastify saves a session with
+ * `compareAndSet()`, passing the generation (a version tag) that it last read.
  */
 import test from 'ava';
 import { SessionStore } from '../../../src/features/adapters/express-session.js';

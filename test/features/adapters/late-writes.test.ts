@@ -1,6 +1,7 @@
 /**
  * Tests that a write by an adapter or a cache that fails, but reaches the store late, never undoes
- * a later removal of its key.
+ * a later removal of its key. Before such a removal, balsa settles the failed write: it makes sure
+ * that the write either has been applied or never will be.
  */
 import test, { type ExecutionContext } from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
@@ -218,7 +219,7 @@ withEtcd(
 );
 
 withEtcd(
-  'a plain set() still takes a single Put request on a store that an adapter also uses',
+  'on etcd, a plain store.set() still takes a single Put request, even if an adapter uses the same store',
   async (t) => {
     const { relay, store } = await stage(t);
     await new KeyvStore(store).set('a', '1');

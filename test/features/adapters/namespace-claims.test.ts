@@ -1,7 +1,8 @@
 /**
  * Tests that a second adapter without a `namespace` option is rejected, because it would share the
  * first one's keys by accident. An adapter that replaces an earlier one, for example after a module
- * is reloaded, is allowed.
+ * is reloaded, is allowed. The adapters are the rate limiter, the unstorage driver and the Level
+ * database.
  */
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -102,7 +103,7 @@ for (const [kind, create] of Object.entries(kinds)) {
     t.deepEqual([await handle(), await handle(), await handle()], [1, 2, 3]);
   });
 
-  test(`if a startup loop creates and uses one ${kind} after another, later calls of the first are rejected`, async (t) => {
+  test(`if a startup loop creates and uses one ${kind} after another, the first one's later calls are rejected`, async (t) => {
     const store = await storeOf(t);
     globalThis[t.title] = () => create(store);
     t.teardown(() => delete globalThis[t.title]);

@@ -1,4 +1,8 @@
-/** Tests the `timeoutMs` and `signal` options of the adapters and the queue, in virtual time. */
+/**
+ * Tests the `timeoutMs` and `signal` options of the adapters and the queue, in virtual time. The
+ * tests make their calls from the table of methods in calls.ts. After a write times out,
+ * `error.settle()` finds out whether it was applied.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import * as queueEntry from '../../../src/features/queue/index.js';
@@ -311,33 +315,36 @@ test.serial(
   },
 );
 
-test.serial('settle() tells whether a replacing add that timed out was applied', async (t) => {
-  await withRetry(async (store) => {
-    let isFull = false;
-    const full = new RaftError('RAFT_OVERLOADED', 'Full.', { details: { outcome: 'rejected' } });
-    const slow = wrapped(store, ['commit'], (call) =>
-      sleep(2_000).then(() => (isFull ? Promise.reject(full) : call())),
-    );
-    const jobs = openQueue(slow, 'q');
-    const replace = (data) =>
-      jobs.add(data, { id: 'a', replace: true, callTimeoutMs: 500 }).catch((error) => error);
-    await jobs.add('first', { id: 'a' });
+test.serial(
+  'settle() reports whether an add() with replace: true was applied after it timed out',
+  async (t) => {
+    await withRetry(async (store) => {
+      let isFull = false;
+      const full = new RaftError('RAFT_OVERLOADED', 'Full.', { details: { outcome: 'rejected' } });
+      const slow = wrapped(store, ['commit'], (call) =>
+        sleep(2_000).then(() => (isFull ? Promise.reject(full) : call())),
+      );
+      const jobs = openQueue(slow, 'q');
+      const replace = (data) =>
+        jobs.add(data, { id: 'a', replace: true, callTimeoutMs: 500 }).catch((error) => error);
+      await jobs.add('first', { id: 'a' });
 
-    const sent = [replace('superseded'), replace('sent')];
-    await sleep(100);
-    const errors = await Promise.all([...sent, replace('behind')]);
-    const settled = await Promise.all(errors.map((error) => error.settle()));
-    const { revision } = await store.set('next', 1);
-    isFull = true;
-    const failed = await replace('failed');
+      const sent = [replace('superseded'), replace('sent')];
+      await sleep(100);
+      const errors = await Promise.all([...sent, replace('behind')]);
+      const settled = await Promise.all(errors.map((error) => error.settle()));
+      const { revision } = await store.set('next', 1);
+      isFull = true;
+      const failed = await replace('failed');
 
-    const applied = { done: true, revision: revision - 1 };
-    t.deepEqual(settled, [applied, applied, { done: false, revision: undefined }]);
-    t.is(failed.details.outcome, 'unknown');
-    t.false((await failed.settle()).done);
-    t.is((await jobs.job('a')).data, 'sent');
-  });
-});
+      const applied = { done: true, revision: revision - 1 };
+      t.deepEqual(settled, [applied, applied, { done: false, revision: undefined }]);
+      t.is(failed.details.outcome, 'unknown');
+      t.false((await failed.settle()).done);
+      t.is((await jobs.job('a')).data, 'sent');
+    });
+  },
+);
 
 test.serial(
   'when addMany() times out, details.addedCount reports how many jobs were added',

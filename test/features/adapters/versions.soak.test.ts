@@ -1,6 +1,7 @@
 /**
  * Tests the adapters with older and newer versions of their frameworks, which are installed from
- * test/projects/frameworks.
+ * test/projects/frameworks. Keyv 6 normally wraps older adapters in a compatibility layer, its
+ * bridge adapter.
  */
 import { readFileSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -110,7 +111,7 @@ onEachStore('the store deletes expired Keyv 6 entries', async (t, store, kind) =
 });
 
 onEachStore(
-  'Keyv 6 reads, replaces and clears entries that were stored in earlier layouts',
+  'Keyv 6 reads, replaces and clears entries that Keyv 5 or an earlier balsa release stored',
   async (t, store) => {
     const [before, after] = [await cachesOn(t, store, 5), await cachesOn(t, store, 6)];
     const withoutPrefix = before({ namespace: undefined });

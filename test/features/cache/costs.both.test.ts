@@ -2,7 +2,9 @@
  * Tests the costs of a cache: the bytes that it writes, how long callers wait, contention between
  * handles, and the space that it takes from other data in the store.
  *
- * A handle is one result of `openCache`. Handles usually represent separate processes.
+ * A handle is one result of `openCache`. Handles usually represent separate processes. A load is a
+ * call of the function passed to `getOrLoad()`. Writers reserve bytes of the cache's limit before
+ * they write, and caches shrink automatically when the store fills up.
  */
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -115,7 +117,7 @@ soak(
 );
 
 test.serial(
-  'if unopened caches fill the store, the error explains how to clear them, and opening any cache shrinks them @slow',
+  'if caches that nobody has open fill the store, the error explains how to clear them, and opening any cache shrinks them @slow',
   async (t) => {
     const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
     for (const name of 'ab')
@@ -283,17 +285,19 @@ test.serial(
     }),
 );
 
-test.serial('activity on an older handle does not undo a raised size limit @slow', (t) =>
-  virtually(async ({ store }) => {
-    const [old, keys] = [cacheOf(store, 4_000), keysOf('k', 20)];
-    await old.set('first', 1);
-    const raised = cacheOf(store);
-    await setAll(raised, keys);
+test.serial(
+  'reads through an older handle with a smaller bytesMax do not lower a size limit that a newer handle has raised @slow',
+  (t) =>
+    virtually(async ({ store }) => {
+      const [old, keys] = [cacheOf(store, 4_000), keysOf('k', 20)];
+      await old.set('first', 1);
+      const raised = cacheOf(store);
+      await setAll(raised, keys);
 
-    for (const _ of ['in use', 'idle']) await old.get('first').then(() => sleep(6_000));
+      for (const _ of ['in use', 'idle']) await old.get('first').then(() => sleep(6_000));
 
-    t.is(await hitsOf(raised, keys), keys.length);
-  }),
+      t.is(await hitsOf(raised, keys), keys.length);
+    }),
 );
 
 soak(

@@ -1,4 +1,8 @@
-/** Tests the basic behavior of a cache on each kind of store and with each codec. */
+/**
+ * Tests the basic behavior of a cache on each kind of store and with each codec. Entries can have
+ * tags, and `invalidate()` removes all entries with a given tag. A load is a call of the function
+ * passed to `getOrLoad()`, and a handle is one result of `openCache()`.
+ */
 import { openCache } from '../../../src/features/cache/index.js';
 import {
   freezeWallClock,

@@ -1,6 +1,10 @@
 /**
- * Tests eviction passes over a cache that has far more entries than a pass reads in one page or
- * keeps in its pool of eviction candidates.
+ * Tests eviction passes, in which a cache scans its entries and deletes some to free space. The
+ * caches here have far more entries than a pass reads in one page or keeps in its pool of eviction
+ * candidates.
+ *
+ * A handle is one result of `openCache()`. A large value is split into chunks. A load lock is the
+ * placeholder entry that `getOrLoad()` stores while it loads a value.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -61,7 +65,7 @@ for (const [order, keyOf] of Object.entries(orders)) {
   });
 }
 
-test("removals don't wait for a set() that is waiting for space, unless they affect its entry @slow", async (t) => {
+test('delete() and invalidate() wait for a set() that is waiting for space only if they affect its entry @slow', async (t) => {
   const { cache, keys, scans } = await filled(t);
   const options = { timeoutMs: 20_000 };
   scans.allowed = 0;
@@ -139,7 +143,7 @@ test('an eviction pass that resumes after another handle took over evicts no liv
   t.is(await hitsOf(cache, keys), keys.length);
 });
 
-test('under heavy write pressure, an eviction pass finishes without a second scan @slow', async (t) => {
+test('if a large write is waiting for space, one eviction pass frees enough without a second scan @slow', async (t) => {
   const { store, cache, scans } = await filled(t, orders.falling);
 
   await setAll(cache, ['0'], 55_000);
@@ -167,7 +171,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
   });
 }
 
-test('in a burst of misses, the load locks of the keys rarely evict each other @slow', async (t) => {
+test('in a burst of getOrLoad() misses, storing the load locks causes few evictions @slow', async (t) => {
   const cache = new StoreCache(await storeOf(t), 'c', { bytesMax: 20_000, storeWaitMs: 60_000 });
   const keys = keysOf('k', 500);
 

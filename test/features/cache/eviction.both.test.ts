@@ -213,7 +213,7 @@ soak('a cache works with very small store limits and with very long names and ke
 });
 
 soak(
-  'an eviction pass or a batch with long keys stays within the size limit of a write',
+  "with long keys, evicting or deleting many entries does not exceed the store's size limit for one write",
   async (t) => {
     const store = await storeOf(t, { entryBytesMax: 65_536 });
     const keys = keysOf('€'.repeat(190), 1_500);

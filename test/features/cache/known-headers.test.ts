@@ -1,6 +1,10 @@
 /**
- * Tests that an eviction scan that remembers record headers reads only the records that changed, and
- * still finds the same sizes and garbage as a scan that reads everything.
+ * Tests the scan with which a cache chooses entries to evict. The scan remembers the header (the
+ * metadata) of each stored entry, or record, so the next scan reads only the records that changed.
+ * It must still find the same sizes and invalid entries as a scan that reads everything.
+ *
+ * Processes tell each other which entries they have read through access reports, which list hashes
+ * of the keys.
  */
 import test from 'ava';
 import { StoreCache } from '../../../src/features/cache/cache.js';
@@ -84,7 +88,7 @@ const cases = {
 };
 
 for (const [name, { bytes, ...options }] of Object.entries(cases)) {
-  test(`each scan reads all records if ${name}`, async (t) => {
+  test(`each scan reads all records again if ${name}`, async (t) => {
     const store = await storeOf(t);
     const scan = scannerOf(store, options);
     await setAll(cacheOf(store), keysOf('k', 20), bytes);

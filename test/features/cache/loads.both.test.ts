@@ -1,6 +1,11 @@
 /**
  * Tests `getOrLoad` with several processes and tags, and when the store or the load function fails.
  * Most tests run in virtual time.
+ *
+ * A load is a call of the load function. While it runs, a load lock in the store makes other
+ * callers wait, for at most `loadWaitMs`. `storeWaitMs` limits the wait for the store. A handle is
+ * one result of `openCache()`. When an entry is loaded again for a new tag, it inherits its old
+ * tags.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak, test } from '../../support/soak.js';

@@ -1,4 +1,7 @@
-/** Tests cache calls that are made inside a transaction callback or inside a `load` function. */
+/**
+ * Tests cache calls that are made inside a transaction callback, or inside the load function that
+ * is passed to `getOrLoad()`. A handle is one result of `openCache()`.
+ */
 import { codeOf, gate } from '../../api/suite/stage.js';
 import { onTextStores } from '../adapters/stores.js';
 import { cacheOf } from './helpers.js';

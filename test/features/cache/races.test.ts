@@ -1,6 +1,10 @@
 /**
- * Tests race conditions between cache calls that the generated programs (test/generated/) have
+ * Tests race conditions between cache calls that the randomized tests in test/generated/ have
  * found.
+ *
+ * A load is a call of the function passed to `getOrLoad()`, and a load lock is the placeholder
+ * entry that is stored meanwhile. An eviction pass scans the cache and deletes entries to free
+ * space.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -92,17 +96,20 @@ test.serial(
   },
 );
 
-test.serial('a writer finds space in a cache that holds only its own load lock', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const errors = [];
-    const onError = (error) => errors.push(error);
-    const cache = openCache(cluster, 'pages', { bytesMax: 1_024, onError });
+test.serial(
+  'in a very small cache, set() finds space for a key that getOrLoad() has just loaded',
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const errors = [];
+      const onError = (error) => errors.push(error);
+      const cache = openCache(cluster, 'pages', { bytesMax: 1_024, onError });
 
-    await cache.getOrLoad('k', () => 'x'.repeat(100));
+      await cache.getOrLoad('k', () => 'x'.repeat(100));
 
-    t.deepEqual([await cache.set('k', 1), errors], [true, []]);
-  });
-});
+      t.deepEqual([await cache.set('k', 1), errors], [true, []]);
+    });
+  },
+);
 
 test.serial(
   'concurrent writers that all see the same free space do not exceed the size limit @slow',

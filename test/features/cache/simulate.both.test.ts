@@ -1,4 +1,7 @@
-/** Tests applications that use a cache under `simulate`, as a user would test them. */
+/**
+ * Tests applications that use a cache under `simulate`, as a user would test them. A load is a call
+ * of the function passed to `getOrLoad()`.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * Tests that caches stored in key layout 1 keep their entries and their size limit when they are
- * converted. The conversion deletes the page directory, the index that layout 1 used to track
- * sizes.
+ * Tests that caches written by earlier releases, in key layout 1, keep their entries and their size
+ * limit when they are converted to the current layout. The conversion deletes the page directory,
+ * the index that layout 1 used to track sizes. A large value is split into chunks.
  *
  * `fixtures/stored/` contains the stored values for each codec, encoded as Latin-1.
  */
@@ -147,15 +147,21 @@ test.serial(
   },
 );
 
-test.serial('an overstated size in the page directory evicts no entry @slow', async (t) => {
-  const { store, space } = await withBothLayouts(t);
-  await store.set(space.keys.state, (await store.get(space.keys.state)).replace(/^\d+/, '200000'));
-  const cache = cacheOf(store, 100_000);
+test.serial(
+  "no entry is evicted just because the page directory overstates the cache's size @slow",
+  async (t) => {
+    const { store, space } = await withBothLayouts(t);
+    await store.set(
+      space.keys.state,
+      (await store.get(space.keys.state)).replace(/^\d+/, '200000'),
+    );
+    const cache = cacheOf(store, 100_000);
 
-  t.true(await cache.set('new', 1));
+    t.true(await cache.set('new', 1));
 
-  t.is(await hitsOf(cache, keysOf('old', 60)), 60);
-});
+    t.is(await hitsOf(cache, keysOf('old', 60)), 60);
+  },
+);
 
 test.serial(
   'shrinkCaches() converts and shrinks a cache in a full store, without the cache being opened @slow',

@@ -1,6 +1,8 @@
 /**
- * Tests a "finished" handler, which keeps running after `job.finish`, when its worker loses the
- * lease or the store is closed.
+ * Tests a job handler that keeps running after it has called `job.finish()` (a "finished" handler),
+ * when its worker loses its lease or the store is closed. A worker holds its jobs under a lease,
+ * and runs up to `concurrency` handlers, one in each slot. A kept job is one whose result is stored
+ * (`keepMs`).
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,6 +1,9 @@
 /**
  * Tests how an attempt to run a job can end: retries, timeouts, `job.finish`, lost workers,
  * closing, and the retention of failed jobs. The tests run in virtual time.
+ *
+ * A worker claims (takes ownership of) jobs under a lease, and runs up to `concurrency` of them,
+ * one in each slot. `job.finish()` commits the handler's writes together with the job's completion.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -70,7 +73,7 @@ test('finish() commits at most once if it is called twice, late, without await, 
     t.deepEqual(await queue.counts(), none);
   }));
 
-test('a job can add a successor with the same id, and each attempt gets a fresh copy of the data', (t) =>
+test('a job can add a follow-up job with the same id, and each attempt gets a fresh copy of the data', (t) =>
   virtually(async ({ queue }) => {
     const data = { step: 1 };
     const adding = queue.add(data, { id: 'chain', backoffMs: 0 });
@@ -143,7 +146,7 @@ test('a job that crashes its workers fails without failing other jobs, and a lon
     t.is(starts, 1);
   }));
 
-test('worker.close() waits for running jobs, and returns claimed jobs that have not started', (t) =>
+test('worker.close() waits for running jobs, and puts claimed jobs that have not started back in the queue', (t) =>
   virtually(async ({ queue }) => {
     await queue.addMany([1, 2, 3]);
     const seen = [];
@@ -234,7 +237,7 @@ test('only the newest failedMax failed jobs are kept', (t) =>
     t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 3);
   }));
 
-test('a job with a generated id can add a successor with the same id in finish()', (t) =>
+test('a job with a generated id can add a follow-up job with the same id in finish()', (t) =>
   virtually(async ({ queue }) => {
     await queue.add(1);
     const added = [];

@@ -36,7 +36,7 @@ onEachStore(
 );
 
 onEachStore(
-  "if there is a 'failed' listener, the commit that records a failure does not claim the next job",
+  "if there is a 'failed' listener, the worker does not take the next job in the commit that records a failure",
   async (t, store) => {
     const queue = openQueue(store, 'q');
     const [first, next] = await queue.addMany([1, 2], { attemptsMax: 1 });

@@ -2,7 +2,9 @@
  * Tests many workers that drain one backlog in virtual time: limits, groups, contention, and full
  * stores.
  *
- * A full store has reserved space that lets workers keep draining jobs.
+ * A full store has reserved space that lets workers keep draining jobs. The jobs of a group run one
+ * at a time, in order. `activeMax` limits how many jobs run at a time, and `startsMax` is a rate
+ * limit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -75,7 +77,7 @@ soak(
   },
 );
 
-soak('in a full store, starting 700 groups leaves enough reserved space to claim their jobs', (t) =>
+soak('a full store has enough reserved space to drain 700 groups of one job each', (t) =>
   simulateEach(
     { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 19 } },
     async (sim) => {

@@ -1,6 +1,7 @@
 /**
  * Tests canceling and snoozing jobs, with cases from the tests and bug reports of other queues.
- * Titles name the source of a case.
+ * Titles name the source of a case. A handler snoozes a job, with `job.snooze()`, to run it again
+ * later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';

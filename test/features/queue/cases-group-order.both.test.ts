@@ -1,6 +1,10 @@
 /**
  * Tests which job of a group runs next, and how groups share workers with other jobs. The jobs of a
  * group run one at a time, in order. The tests run in virtual time.
+ *
+ * A job added with `replace` supersedes the job with the same id. `activeMax` limits how many jobs
+ * run at a time across all workers, and a slot is one unit of a worker's `concurrency`. Workers
+ * learn of new jobs through a watch.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak } from '../../support/soak.js';

@@ -12,7 +12,7 @@ const wide = { concurrency: 8 };
 const group = 'g';
 
 soak(
-  'workers that claim jobs in batches take one job per group (graphile-worker 621)',
+  'workers that take several jobs at a time take only one from each group (graphile-worker 621)',
   staged(async (t, { queue, work, runs, drained }) => {
     // None of these names must be mistaken for a prefix of another.
     const groups = ['g', 'g/', 'g/1', 'g%2F', 'g0', 'ü'.repeat(128)];

@@ -1,6 +1,7 @@
 /**
  * Tests deduplication by job id and debouncing with `replace`, with cases from the tests and bug
- * reports of other queues. Titles name the source of a case.
+ * reports of other queues. Titles name the source of a case. `add()` ignores a job whose id is in
+ * use, unless `replace` is set. `keepMs` keeps a completed job, and so its id, for that long.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
@@ -29,7 +30,7 @@ soak(
 
 for (const way of ['remove', 'replace']) {
   soak(
-    `after a ${way}, the expiry of the old completed job does not free the new job's id (BullMQ 3232)`,
+    `if a completed job's id is reused through ${way}, the old job's expiry does not free the id (BullMQ 3232)`,
     staged(async (t, { queue, work }) => {
       await work('a');
       await queue.add('first', { id: 'x', keepMs: 10_000 });
@@ -181,7 +182,7 @@ soak(
 );
 
 soak(
-  'a job can add a successor with the same id in finish(), even with keepMs and a group',
+  'a job can add a follow-up job with the same id in finish(), even with keepMs and a group',
   staged(async (t, { queue, work, ran, drained }) => {
     const options = { ...kept, id: 'x', group: 'g' };
     await queue.add(0, options);

@@ -1,6 +1,7 @@
 /**
  * Tests the concurrency limit `activeMax` and the rate limit `startsMax`, with cases from the tests
- * and bug reports of other queues. Titles name the source of a case.
+ * and bug reports of other queues. Titles name the source of a case. At most `activeMax` jobs run
+ * at a time across all workers, and at most `startsMax` start in any window of `windowMs`.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -47,7 +48,7 @@ const losses = {
 
 for (const [how, lose] of Object.entries(losses)) {
   soak(
-    `with activeMax: 1, a hung job frees its slot when ${how} (BullMQ's tests)`,
+    `with activeMax: 1, the job after a hung one starts when ${how} (BullMQ's tests)`,
     staged(async (t, { sim, queue, work, ran, drained }) => {
       await queue.setLimits({ activeMax: 1 });
       await queue.add('held', { id: 'held', attemptsMax: 1, timeoutMs: hourMs });

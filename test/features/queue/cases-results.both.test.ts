@@ -1,6 +1,7 @@
 /**
  * Tests job results and progress, with cases from bug reports of other queues. Titles name the
- * source of a case.
+ * source of a case. `queue.result()` waits for a job's result, which is stored only if the job has
+ * `keepMs`. A handler can snooze its job, to run it again later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak, test } from '../../support/soak.js';

@@ -9,7 +9,7 @@ const fail = () =>
   Promise.reject(Object.assign(new TypeError('no mail server'), { code: 'EDOWN' }));
 
 onEachStore(
-  'jobs start by priority and then in insertion order, and leave only counter keys behind',
+  'jobs start by priority and then in insertion order, and a drained queue keeps only its statistics in the store',
   async (t, store) => {
     const queue = openQueue(store, 'q');
     const numbers = Array.from({ length: 150 }, (_, at) => at);

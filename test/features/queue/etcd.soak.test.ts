@@ -1,6 +1,7 @@
 /**
  * Tests the queue's guarantees on a real etcd when its leader is killed, workers are lost, or it
- * runs out of space.
+ * runs out of space. `job.finish()` commits a handler's writes together with the job's completion.
+ * The queue's job counts are spread over several counter keys, so that transactions don't conflict.
  */
 
 import { openQueue } from '../../../src/features/queue/index.js';

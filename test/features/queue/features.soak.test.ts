@@ -1,6 +1,7 @@
 /**
  * Tests groups, limits, results, cancel, pause and debouncing with real worker processes that are
- * killed and frozen.
+ * killed and frozen. The jobs of a group run one at a time, in order. `activeMax` limits how many
+ * jobs run at a time, and `startsMax` is a rate limit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { trials } from '../../support/seeds.js';

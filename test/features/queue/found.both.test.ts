@@ -1,6 +1,7 @@
 /**
- * Tests for regressions of queue bugs that the generated programs (test/generated/) have found. The
- * tests run in virtual time.
+ * Tests for regressions of queue bugs that the randomized tests in test/generated/ have found. The
+ * tests run in virtual time. A job is replaced when another one is added with the same id and
+ * `replace: true`. The metric `oldestDueMs` is how long the oldest due job has been waiting.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -28,7 +29,7 @@ const ends = {
   snoozes: (job) => job.snooze(0),
 };
 for (const [how, end] of Object.entries(ends)) {
-  test(`a replaced job that ${how} does not run again even if a slot is free`, (t) =>
+  test(`a replaced job that ${how} does not run again, even if the worker is idle`, (t) =>
     virtually(async ({ queue }) => {
       const [started, replaced] = [[], gate()];
       await queue.add('old', { id: 'x', backoffMs: 0 });

@@ -1,6 +1,6 @@
 /**
  * Tests that workers can drain a queue when the store is full, or after a restart has lowered the
- * store's limits.
+ * store's limits. `job.finish()` commits a handler's writes together with the job's completion.
  */
 
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -105,7 +105,7 @@ soak(
 );
 
 soak(
-  'a full store accepts a finish() that adds a job if the job fits, even if its optional hint keys do not',
+  'a full store accepts a finish() that adds a job if the job itself fits, even if its optional bookkeeping keys do not',
   async (t) => {
     const { store, queue } = await open(t, { storeBytesMax });
     const next = openQueue(store, 'next');

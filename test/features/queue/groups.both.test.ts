@@ -1,6 +1,9 @@
 /**
  * Tests jobs that wait for other jobs: groups, `replace`, and schedules with `overlap: 'skip'`. The
  * tests run in virtual time.
+ *
+ * The jobs of a group run one at a time, in order. A job added with `replace` supersedes the job
+ * with the same id. A handler snoozes a job to run it again later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError } from '../../../src/features/queue/index.js';
@@ -36,7 +39,7 @@ test('a group keeps its order across retries and snoozes, and continues after a 
   }));
 
 soak(
-  'the waiting jobs of a busy group can be listed and removed, and cost idle workers no reads',
+  'the waiting jobs of a busy group can be listed and removed, and an idle worker does not read through them',
   (t) =>
     virtually(async ({ queue, store }) => {
       const ids = await queue.addMany([...Array(600).keys()], { group: 'busy' });

@@ -1,5 +1,6 @@
 /**
- * Tests that checking a job id in a transaction takes only one of its reads.
+ * Tests how `add()` checks inside a transaction whether a job id is in use. A transaction may make
+ * only a limited number of reads, and the check must need only one of them.
  *
  * A "successor" is a job that was added with `replace` and waits for the running job with the same
  * id. It has a separate key, which the check must also take into account.

@@ -1,6 +1,7 @@
 /**
- * Tests `job.finish` in a job's last attempt. That attempt has one extra key, which must not reduce
- * the number of writes that `finish` can make.
+ * Tests `job.finish()`, which commits a handler's writes together with the job's completion, in a
+ * job's last attempt. The queue stores one extra key for that attempt, which must not reduce the
+ * number of writes that `finish()` can make.
  */
 import test from 'ava';
 import { settle, staged, upTo } from './cases.js';

@@ -1,6 +1,7 @@
 /**
  * Tests workers whose view of the queue's limits has just become outdated. The tests run in virtual
- * time.
+ * time. `activeMax` limits how many jobs run at a time across all workers. A claim is the commit
+ * with which a worker takes jobs.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';

@@ -1,6 +1,7 @@
 /**
  * Tests how workers share work, the `oldestDueMs` metric, how much workers read, and which failed
- * jobs they keep. The tests run in virtual time.
+ * jobs they keep. The tests run in virtual time. `oldestDueMs` is how long the oldest due job has
+ * been waiting. The jobs of a group run one at a time, in order.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
@@ -154,22 +155,24 @@ soak('a failed job is removed after failedKeepMs, even if no other job fails', (
   }),
 );
 
-soak('100 workers start 32 at a time, and one that is still waiting to start can be closed', (t) =>
-  virtually(async ({ store }) => {
-    const names = Array.from({ length: 100 }, (_, at) => `tenant ${at}`).sort();
-    await Promise.all(names.map((name) => openQueue(store, name).addMany([1, 2, 3])));
-    const lease = store.lease.bind(store);
-    const open = gate();
-    let leases = 0;
-    store.lease = (options) => open.then(() => lease(options), leases++);
-    const workers = names.map((name) => openQueue(store, name).work(() => {}));
-    await workers[99].close();
-    await sleep(100);
-    t.is(leases, 32);
+soak(
+  'when a process starts 100 workers, only 32 initialize at a time, and one that is still waiting can be closed',
+  (t) =>
+    virtually(async ({ store }) => {
+      const names = Array.from({ length: 100 }, (_, at) => `tenant ${at}`).sort();
+      await Promise.all(names.map((name) => openQueue(store, name).addMany([1, 2, 3])));
+      const lease = store.lease.bind(store);
+      const open = gate();
+      let leases = 0;
+      store.lease = (options) => open.then(() => lease(options), leases++);
+      const workers = names.map((name) => openQueue(store, name).work(() => {}));
+      await workers[99].close();
+      await sleep(100);
+      t.is(leases, 32);
 
-    open.open();
-    await sleep(3_000);
-    const done = (await queuePrometheus(store)).match(/completed_total.* 3$/gm);
-    t.deepEqual([done.length, await listQueues(store)], [99, names]);
-  }),
+      open.open();
+      await sleep(3_000);
+      const done = (await queuePrometheus(store)).match(/completed_total.* 3$/gm);
+      t.deepEqual([done.length, await listQueues(store)], [99, names]);
+    }),
 );

@@ -1,6 +1,7 @@
 /**
- * Tests that `job.finish` is not misled by outdated values, which a transaction can read before its
- * commit detects the conflict.
+ * Tests that `job.finish()`, the transaction that completes a job, is not misled by outdated
+ * values. Transactions in one process can share the values that they read, so one may see an old
+ * value before its commit detects the conflict.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';

@@ -1,11 +1,14 @@
-/** Tests that a handler can overwrite members of its job without affecting the worker. */
+/**
+ * Tests that a handler can overwrite properties and methods of its job object without affecting the
+ * worker.
+ */
 import test from 'ava';
 import { staged } from './cases.js';
 
 const readOnly = ['constructor', 'signal', 'finish'];
 
 test.serial(
-  'a handler can overwrite group, progress and snooze, and the worker ignores it',
+  'a handler can assign to job.group, job.progress and job.snooze, and the stored job is unaffected',
   staged(async (t, { queue, work, drained }) => {
     await queue.addMany([1, 2], { group: 'g', attemptsMax: 1, keepMs: 60_000 });
 

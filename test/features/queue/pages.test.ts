@@ -50,7 +50,7 @@ test('jobs() with reverse lists the same jobs backwards, for every state and pag
     held.open();
   }));
 
-test('two concurrent retries of all failed jobs run each job once, even if it fails again @slow', (t) =>
+test('if all failed jobs are retried twice concurrently, each job runs only once more, even if it fails again @slow', (t) =>
   virtually(async ({ queue, store }) => {
     const ids = await queue.addMany(Array(70).fill(0), { attemptsMax: 1 });
     const runs = [];

@@ -1,6 +1,8 @@
 /**
  * Tests the queue's guarantees with real processes and threads that are killed, frozen or blocked.
  * In a shared store, the host is the process that runs the nodes, and a guest is any other process.
+ * A worker holds its jobs under a lease with a TTL. `job.finish()` commits a handler's writes
+ * together with the job's completion.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

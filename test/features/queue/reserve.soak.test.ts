@@ -3,7 +3,8 @@
  *
  * A full store has reserved space (the reserve), which is divided into parts so that recording
  * failures can't use up the space that leases and pausing need. A failure or snooze that finds no
- * space is "parked": the job stays active until its worker can record the outcome.
+ * space is "parked": the job stays active until its worker can record the outcome. `activeMax`
+ * limits how many jobs run at a time across all workers.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -89,7 +90,7 @@ for (const [title, [handler, options, expected, limits = {}]] of Object.entries(
 }
 
 test.serial(
-  'commits that use up the first two parts of the reserve leave space for a pause and a worker',
+  'after other commits use up two parts of the reserve, the queue can still be paused, and a worker can drain it',
   (t) =>
     inFullStore({}, async (queue, store) => {
       const keep = (at: number) =>
@@ -142,43 +143,46 @@ const departures = {
 };
 
 for (const [title, [handler, end, options]] of Object.entries(departures)) {
-  test.serial(`a full store drains after a worker with parked ${title} (sidekiq 5558)`, (t) =>
-    inFullStore({ backoffMs: 3_000, ...options }, async (queue, store, sim) => {
-      const attempts = [];
-      const work = (process: string, run) =>
-        sim.run(process, (own) =>
-          openQueue(own, name)
-            .work(
-              (job) => job.data !== 'kept' && attempts.push(`${job.id} ${job.attempt}`) && run(job),
-              { concurrency: 150, leaseTtlMs: 2_000 },
-            )
-            .on('error', () => {}),
-        );
-      const take = (at: number) =>
-        store
-          .atomic()
-          .set(`other/${at}`, 'x'.repeat(900))
-          .commit({ reserveBytes: 2 ** 20 });
-      await Promise.all(upTo(75).map(take));
-      const worker = await work('old', handler);
-      await sleep(2_000);
-      t.true((await queue.counts()).active > 100);
-      await queue.setLimits({ activeMax: 32 });
+  test.serial(
+    `a full store still drains after a worker that has parked ${title} (sidekiq 5558)`,
+    (t) =>
+      inFullStore({ backoffMs: 3_000, ...options }, async (queue, store, sim) => {
+        const attempts = [];
+        const work = (process: string, run) =>
+          sim.run(process, (own) =>
+            openQueue(own, name)
+              .work(
+                (job) =>
+                  job.data !== 'kept' && attempts.push(`${job.id} ${job.attempt}`) && run(job),
+                { concurrency: 150, leaseTtlMs: 2_000 },
+              )
+              .on('error', () => {}),
+          );
+        const take = (at: number) =>
+          store
+            .atomic()
+            .set(`other/${at}`, 'x'.repeat(900))
+            .commit({ reserveBytes: 2 ** 20 });
+        await Promise.all(upTo(75).map(take));
+        const worker = await work('old', handler);
+        await sleep(2_000);
+        t.true((await queue.counts()).active > 100);
+        await queue.setLimits({ activeMax: 32 });
 
-      await end(worker, sim);
-      await work('new', () => {});
-      await sleep(4_000);
+        await end(worker, sim);
+        await work('new', () => {});
+        await sleep(4_000);
 
-      await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
-      await sleep(5_000);
-      t.like(await queue.metrics(), { completedTotal: count + 20, failedTotal: 0 });
-      if (handler === fail) t.is(new Set(attempts).size, attempts.length);
-    }),
+        await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
+        await sleep(5_000);
+        t.like(await queue.metrics(), { completedTotal: count + 20, failedTotal: 0 });
+        if (handler === fail) t.is(new Set(attempts).size, attempts.length);
+      }),
   );
 }
 
 test.serial(
-  'the last attempts of a killed worker are marked as failed once there is space, and none is lost',
+  "if a worker is killed during its jobs' last attempts, they are marked as failed once there is space, and none is lost",
   (t) =>
     inFullStore({ attemptsMax: 1 }, async (queue, store, sim) => {
       const options = { concurrency: count + 20, leaseTtlMs: 2_000 };
@@ -321,7 +325,7 @@ for (const shape of manyFailures) {
 }
 
 test.serial(
-  'a new worker can use the activeMax slot of a parked failure whose own worker is busy',
+  'a parked failure does not count toward activeMax for a new worker, even if its own worker is busy',
   (t) =>
     withoutReserve(2, async (queue) => {
       const { handler, seen } = failingFirst(1);

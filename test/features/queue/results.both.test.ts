@@ -1,4 +1,8 @@
-/** Tests results, progress, `PermanentError`, `snooze` and worker events, in virtual time. */
+/**
+ * Tests job results, progress, `PermanentError`, `job.snooze()` and worker events, in virtual time.
+ * A result is stored only if the job has `keepMs`. `job.finish(callback)` commits the callback's
+ * writes together with the job's completion, and `job.snooze()` makes the job run again later.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, PermanentError, queuePrometheus } from '../../../src/features/queue/index.js';
 import { soak, test } from '../../support/soak.js';
@@ -155,7 +159,7 @@ soak('progress() fails with RAFT_LEASE_ENDED in a worker that has lost its job',
   }),
 );
 
-test('snooze() uses no attempt, PermanentError skips the remaining ones, and events fire after their commit', (t) =>
+test('snooze() does not use up an attempt, PermanentError skips the remaining attempts, and events fire after their commit', (t) =>
   virtually(async ({ queue, store }) => {
     class NoUser extends PermanentError {}
     await queue.add('snoozes', { priority: 5, attemptsMax: 1 });

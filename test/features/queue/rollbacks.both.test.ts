@@ -1,6 +1,8 @@
 /**
  * Tests that a queue call in a transaction writes keys only if the transaction commits. That
- * includes the hint keys, which tell workers about high-priority and late jobs in groups.
+ * includes the hint keys, which tell workers about high-priority and late jobs in groups, and the
+ * fence key, which is written with a hint so that no worker can take a job without having seen that
+ * hint.
  */
 
 import { readHints } from '../../../src/features/queue/groups/hints.js';

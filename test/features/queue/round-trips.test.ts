@@ -1,6 +1,8 @@
 /**
  * Tests how many store calls it takes to add, claim and complete jobs, in virtual time. Idle
- * workers take turns to claim new jobs, so that they don't all compete for each one.
+ * workers take turns to claim new jobs, so that they don't all compete for each one. To claim a job
+ * is to take ownership of it, and to poll is to read the waiting jobs. A worker runs up to
+ * `concurrency` jobs, one in each slot.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -77,7 +79,7 @@ test("a polling worker does not claim a newly added job when it is another worke
     t.deepEqual(spy.calls, ['keys', 'keys']);
   }));
 
-test('a job is left to other workers only once, even if urgent jobs arrive during each poll', (t) =>
+test('a worker leaves a job to the other workers only once, and then claims it, even if urgent jobs arrive during each poll', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = await lastInTurn(store);
     await queue.add('old');
@@ -92,7 +94,7 @@ test('a job is left to other workers only once, even if urgent jobs arrive durin
     t.deepEqual(spy.calls, ['keys', 'keys', 'atomic', 'run old', 'atomic']);
   }));
 
-test('a worker that finds more jobs than the newly added one claims a job immediately', (t) =>
+test('a worker that finds several waiting jobs claims one immediately, instead of waiting for its turn', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = await lastInTurn(store);
     await queue.add('old');

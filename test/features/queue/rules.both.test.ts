@@ -1,6 +1,7 @@
 /**
  * Tests the operations that affect all workers of a queue: pause, cancel and limits. The tests run
- * in virtual time.
+ * in virtual time. To claim a job is to take ownership of it. At most `activeMax` jobs run at a
+ * time, and at most `startsMax` start in any window of `windowMs`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { soak, test } from '../../support/soak.js';

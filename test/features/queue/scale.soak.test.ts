@@ -1,6 +1,8 @@
 /**
  * Tests the number of reads per job, and fairness, when there are many groups or workers. The tests
- * run in virtual time.
+ * run in virtual time. The jobs of a group run one at a time, so each group has its own list of
+ * waiting jobs. One worker at a time moves the first job of each group from there to the main
+ * queue.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -59,20 +61,22 @@ test.serial(
     }),
 );
 
-test.serial('a full store does not read hundreds of per-group queues for each finished job', (t) =>
-  counting(async ({ store, queue, readsOf }) => {
-    await addGroups(queue, 200);
-    await fill(store, undefined);
-    await store
-      .atomic()
-      .set('more', 'x'.repeat(200_000))
-      .commit({ reserveBytes: 2 ** 20 });
+test.serial(
+  'in a full store, a worker does not read the lists of hundreds of groups for each job that it finishes',
+  (t) =>
+    counting(async ({ store, queue, readsOf }) => {
+      await addGroups(queue, 200);
+      await fill(store, undefined);
+      await store
+        .atomic()
+        .set('more', 'x'.repeat(200_000))
+        .commit({ reserveBytes: 2 ** 20 });
 
-    queue.work(() => sleep(5), { concurrency: 2 });
-    await drainedSoon(queue);
+      queue.work(() => sleep(5), { concurrency: 2 });
+      await drainedSoon(queue);
 
-    t.true(readsOf('blocked/') < 20 * 200, `${readsOf('blocked/')}`);
-  }),
+      t.true(readsOf('blocked/') < 20 * 200, `${readsOf('blocked/')}`);
+    }),
 );
 
 test.serial(
@@ -95,20 +99,22 @@ test.serial(
     }),
 );
 
-test.serial('when workers start together, only one of them processes the backlog of groups', (t) =>
-  counting(async ({ queue, readsOf }) => {
-    await queue.pause();
-    await addGroups(queue, 400);
+test.serial(
+  "when workers start together, only one of them moves the groups' first jobs to the main queue",
+  (t) =>
+    counting(async ({ queue, readsOf }) => {
+      await queue.pause();
+      await addGroups(queue, 400);
 
-    for (const _ of upTo(12)) queue.work(() => {});
-    await sleep(3_000);
+      for (const _ of upTo(12)) queue.work(() => {});
+      await sleep(3_000);
 
-    t.true(readsOf('blocked/') < 4 * 400, `${readsOf('blocked/')}`);
-  }),
+      t.true(readsOf('blocked/') < 4 * 400, `${readsOf('blocked/')}`);
+    }),
 );
 
 test.serial(
-  'a worker takes over the backlog of groups if the responsible worker makes no progress',
+  "if the worker that should move the groups' first jobs makes no progress, another worker takes over",
   (t) =>
     counting(async ({ store, queue }) => {
       await store.set('balsa-queue/v1/q/meta/worker/!', { pid: 1, startedAt: 0, version: 3 });

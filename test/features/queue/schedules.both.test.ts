@@ -1,6 +1,7 @@
 /**
  * Tests schedules, delayed jobs, clock skew and idle workers in virtual time. The wall clock starts
- * in January 2027.
+ * in January 2027. A schedule adds a job at each due time of a cron pattern. The metric
+ * `oldestDueMs` is how long the oldest due job has been waiting.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -164,7 +165,7 @@ test('a new worker adds a job for each due time that a suspended worker has miss
     t.deepEqual(jobs.sort(), ['x1', 'x2', 'x3', 'y1', 'y2', 'y3']);
   }));
 
-test('declaring a schedule again resets a next time that a wrong clock has pushed into the future', (t) =>
+test('declaring a schedule again corrects a next run time that a worker with a wrong clock has pushed into the future', (t) =>
   virtually(async ({ sim, on, queue }) => {
     const aheadMs = async () => (await queue.schedules())[0].nextAt - Date.now();
     await queue.schedule('tick', '* * * * *');

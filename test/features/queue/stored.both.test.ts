@@ -1,4 +1,7 @@
-/** Tests that a queue's stored keys keep their meaning across releases, backups and migrations. */
+/**
+ * Tests that a queue's stored keys keep their meaning across releases, backups and migrations. A
+ * layout version is a format of those keys, and `fixtures/stored/` has a sample of each.
+ */
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { listQueues, openQueue } from '../../../src/features/queue/index.js';

@@ -1,6 +1,9 @@
 /**
  * Tests that jobs wait, and none is discarded, when the store and its reserved space (the reserve)
  * are full. A "kept" job has `keepMs`, so completing it needs space. The tests run in virtual time.
+ *
+ * An outage is a period in which every handler fails. The reserve is divided into parts, so that
+ * failed jobs cannot use all of it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { changeFailedJobs } from '../../../src/features/queue/bulk.js';
@@ -190,7 +193,7 @@ soak(
 
 for (const moment of ['starts', 'claims']) {
   soak(
-    `a worker that ${moment} while the reserve is exhausted resumes promptly once space is freed`,
+    `if the reserve is exhausted when a worker ${moment}, it resumes promptly once space is freed`,
     (t) =>
       inSmallStore(async ({ store, queue, work, errors, useUpSpace, freeSpace }) => {
         await queue.add(0, { delayMs: 5_000, group: 'g' });

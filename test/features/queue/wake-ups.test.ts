@@ -1,6 +1,6 @@
 /**
  * Tests that no job is left waiting while a worker is free to run it. The tests run in virtual
- * time.
+ * time. Idle workers take turns to start new jobs, so that they don't all compete for each one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -37,7 +37,7 @@ for (const [how, fail] of Object.entries(failures)) {
     }));
 }
 
-test('a job that a restore from backup makes active again is rerun by its worker', (t) =>
+test('if restoring a backup makes a completed job active again, its worker runs it again', (t) =>
   virtually(async ({ store }) => {
     const restored = new AbortController();
     const { watch } = store;

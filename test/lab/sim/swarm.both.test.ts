@@ -121,7 +121,7 @@ test('400 seeds generate every kind of fault, partition, cluster size and operat
   t.true(scenarios.some(({ clockRates }) => clockRates.some((rate) => rate !== 1)));
 });
 
-test('generated scenarios corrupt or lose only a minority of disks, and only if all nodes are present', (t) => {
+test('generated scenarios corrupt or lose only a minority of disks, and never while also keeping a node down after the faults', (t) => {
   let seen = 0;
   for (const { seed, nodes, absent, faults } of scenarios) {
     const harmed = faults.flatMap(({ fault }) => {

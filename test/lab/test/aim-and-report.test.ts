@@ -1,6 +1,10 @@
 /**
  * Tests where `simulate()` injects its faults, such as in the middle of a loop or at the start of a
  * transaction, and how it reports the calls and their outcomes.
+ *
+ * Each seed is one run with different faults. A failure lists the run's calls, after shrinking has
+ * removed the faults that it doesn't need. The coverage report shows which faults reached each
+ * call.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,6 +1,7 @@
 /**
  * Tests that `simulate()` aims its faults at the application's store calls, and that its coverage
- * report shows which outcomes (such as a lost request or a lost reply) each call experienced.
+ * report shows which outcomes (such as a lost request or a lost reply) each call experienced. The
+ * test first runs once without faults, to discover its calls, and then once for each seed.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -183,7 +184,7 @@ test('a run in which no fault reaches a call fails, unless faults are turned off
   t.like(await simulate({ seeds: 2, faults: 'none' }, read), { seeds: 2 });
 });
 
-test('a single seed still faults a call when the test uses the clock, which makes clock skew a likely choice', async (t) => {
+test('with seeds: 1, a fault still reaches a call if the test reads the clock, although clock skew is then a likely choice', async (t) => {
   const { coverage } = await simulate({ seeds: 1, retry: true }, (sim) =>
     sim.run('a', (store) => store.set('seen', Date.now())),
   );
@@ -191,7 +192,7 @@ test('a single seed still faults a call when the test uses the clock, which make
   t.deepEqual(coverage.unreached, []);
 });
 
-test("the test's own calls get no client faults, even on a source line that a client also runs", async (t) => {
+test('calls made through sim.cluster get no client faults, even on a source line that a client also runs', async (t) => {
   const save = (store) => store.set('k', 1);
 
   const { faults } = await simulate({ seeds: 12, faults: ['client-crash'] }, async (sim) => {

@@ -1,6 +1,7 @@
 /**
  * Tests that `simulate()` cannot pass by accident. Stores that the application opens are simulated,
  * and a seed fails if it uses a real store, waits for real I/O or misses a `sometimes()` condition.
+ * `sim.sometimes()` declares a condition that must be true in at least one seed.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';

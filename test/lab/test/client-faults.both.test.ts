@@ -1,6 +1,8 @@
 /**
  * Tests the faults that a `simulate()` test can inject explicitly, such as `cutOff()`, `pause()`,
- * `crash()` and `loseReply()`, and how they combine with random faults.
+ * `crash()` and `loseReply()`, and how they combine with random faults. A client is a named,
+ * simulated process whose code runs in `sim.run(name, …)`, while `sim.cluster` is the test's own
+ * access to the store.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
@@ -127,7 +129,7 @@ test('a crashed client runs no finally blocks, and can be started again under th
   });
 });
 
-test('a client stays cut off after a crash, and a run that a pause delays keeps its async context', async (t) => {
+test('a client stays cut off after a crash, and a sim.run() that is delayed by a pause keeps its async context', async (t) => {
   await byHand(async (sim) => {
     await sim.run('a', countOnce);
     const cut = sim.cutOff('a');
@@ -222,7 +224,7 @@ soak(
   },
 );
 
-test('a test without named clients gets only node faults', async (t) => {
+test('a test that never calls sim.run() gets only faults on nodes', async (t) => {
   const { faults } = await simulate(
     { seeds: 8, faults: ['crash', 'cut-off'] },
     async ({ cluster }) => {

@@ -1,6 +1,6 @@
 /**
  * Tests how `simulate()` handles and reports writes with an idempotency key (the `once` option) or
- * a lock.
+ * a lock. The failure page is the HTML report of a failed seed.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

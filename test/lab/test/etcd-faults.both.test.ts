@@ -2,6 +2,9 @@
  * Tests the four faults with which `simulate()` imitates etcd: clock-skew, connection-loss,
  * late-expiry and slow-call. They are enabled if the application appears to target etcd, or if the
  * test asks for them.
+ *
+ * slow-call delays one call so that others can overtake it, and late-expiry makes leases last
+ * longer than requested. `error.settle()` tries to find out whether a failed write was applied.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -166,7 +166,7 @@ test("a simulated store with an etcd address enforces etcd's limits on operation
   for (const [title, expected] of cases) t.is(outcomes[title].value, expected, title);
 });
 
-test("with retry, the error explains why the limit is below etcd's 128", async (t) => {
+test("with retry, the error for too many operations explains why the limit is 127 instead of etcd's 128", async (t) => {
   await byHand(async () => {
     const store = await openStore('etcd://db', { retry: true });
     const message = /at most 127.* \(etcd allows 128, and 'retry'/;
@@ -187,7 +187,7 @@ for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
   );
 }
 
-test("the etcd fault group applies etcd's limits to every client, but retry or a single etcd fault does not", async (t) => {
+test("faults: ['etcd'] applies etcd's limits to every client, but retry or a single etcd fault does not", async (t) => {
   const occasions: [SimulateOptions, number][] = [
     [{ faults: ['etcd'] }, 128],
     [{ faults: ['etcd'], faultsExcept: ['clock-skew'], retry: true }, 127],

@@ -1,6 +1,7 @@
 /**
  * Tests how `simulate()` reports a failed seed: the error, the shrinking of its faults, the HTML
- * failure page, and the diagnosis of a test that hangs.
+ * failure page, and the diagnosis of a test that hangs. Shrinking reruns the seed with fewer
+ * faults, to find those that the failure needs.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

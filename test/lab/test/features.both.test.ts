@@ -1,6 +1,7 @@
 /**
  * Tests `simulate()` on applications that use the job queue: failures must be reported in terms of
- * queue calls and jobs, and random faults should rarely use up a job's attempts.
+ * queue calls and jobs, and random faults should rarely use up a job's attempts. The failure page
+ * is the HTML report of a failed seed.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

@@ -1,6 +1,7 @@
 /**
  * Tests that `simulate()` varies the order of concurrent calls between seeds, and lists that order
- * when a seed fails.
+ * when a seed fails. Before it does, it shrinks the failure, by looking for a simpler order that
+ * still fails.
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
@@ -96,7 +97,7 @@ test('a busy client delays the call of another by at most about 20 ms', async (t
   t.true(longestMs > 15 && longestMs < 22, `${longestMs}`);
 });
 
-test('replaying the listed calls of a generated program in order gives the listed results', async (t) => {
+test('for a random program, replaying the listed calls in order gives the listed results', async (t) => {
   for (const number of seedsOf('simulated programs', { quick: 12, full: 300 })) {
     const prng = new Prng(number);
     const programs = ['a', 'b', 'c'].map((name) => ({

@@ -1,6 +1,7 @@
 /**
  * Tests that the faults of `simulate()` can hit any call of a long test, and that pauses can be
- * longer than any TTL that the test uses.
+ * longer than any TTL that the test uses. The pauses expose clients that keep working after their
+ * lock or ownership of a key has expired.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';

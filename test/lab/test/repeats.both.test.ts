@@ -31,7 +31,7 @@ test('when a paused client resumes, nextTick callbacks and promises still run be
   });
 });
 
-test('a withLock callback that never finishes does not affect the next run', async (t) => {
+test('a withLock() callback that never finishes does not change the timing of the next simulation', async (t) => {
   const microtasksOfLock = async (): Promise<number> => {
     let microtasks = 0;
     await simulate({ seed: 1, faults: 'none' }, async ({ cluster }) => {

@@ -1,6 +1,7 @@
 /**
  * Tests the `signal` option of `simulate()`, which aborts a simulation and must have no other
- * effect on it.
+ * effect on it. Shrinking is the phase after a failure in which `simulate()` reruns the seed with
+ * fewer faults.
  */
 import assert from 'node:assert/strict';
 import { getEventListeners, once } from 'node:events';

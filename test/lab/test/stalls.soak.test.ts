@@ -1,6 +1,7 @@
 /**
- * Tests that the default seeds of `simulate()` expose a worker that stalls after claiming a job and
- * then overwrites its successor's result, and that a fenced write fixes the bug.
+ * Tests that the default seeds of `simulate()` expose a worker that stalls after taking a job, and
+ * then overwrites the result of the worker that took over. A fenced write, which the store rejects
+ * once the worker has lost the job, must fix the bug.
  */
 import test from 'ava';
 import { seedsOf } from '../../support/seeds.js';

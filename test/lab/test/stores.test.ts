@@ -1,6 +1,7 @@
 /**
  * Tests opening several stores inside `simulate()`. Two stores must share their data if and only if
- * they would in production.
+ * they would in production. A client is a named, simulated process whose code runs in
+ * `sim.run(name, …)`.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

@@ -1,7 +1,9 @@
 /**
  * Tests the socket.io adapter on a store that is slow, full, unavailable, or compacts its history.
  *
- * Servers exchange messages by writing them to the store in batches, which are called frames.
+ * Servers exchange messages by writing them to the store in batches, which are called frames. Each
+ * server reads the frames with a watch, and announces itself with a key that is attached to a
+ * lease.
  */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
@@ -91,7 +93,7 @@ test.serial(
 );
 
 test.serial(
-  'a server whose watch is compacted catches up from the frames that are still stored',
+  'a server whose watch falls behind compaction catches up from the frames that are still stored',
   async (t) => {
     const store = await storeOf(t);
     const [a, b] = await Promise.all([siteOf(t, store), laggingSite(t, store)]);

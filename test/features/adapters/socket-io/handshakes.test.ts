@@ -1,6 +1,7 @@
 /**
- * Tests that `fetchSockets` returns complete handshakes, and never writes one to the store
- * unencrypted.
+ * Tests that socket.io's `fetchSockets()` returns the complete handshakes of other servers'
+ * clients, and never writes one to the store unencrypted. A handshake can contain secrets such as
+ * cookies and tokens, and servers exchange their requests and responses through the store.
  */
 import test, { type ExecutionContext } from 'ava';
 import { MessageType } from '../../../../src/features/adapters/socket-io/base.js';

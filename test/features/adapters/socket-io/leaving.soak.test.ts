@@ -2,7 +2,9 @@
  * Tests what happens when a socket.io server hangs, lags or closes, and which data remains in the
  * store.
  *
- * Servers exchange messages by writing them to the store in batches, which are called frames.
+ * Servers exchange messages by writing them to the store in batches, which are called frames. A
+ * frame is kept until the other servers have read it. A full store still has some reserved space
+ * for frames.
  */
 import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
@@ -132,7 +134,7 @@ for (const codec of ['balsa', 'json']) {
   });
 }
 
-test('a frame that may already be stored is retried in full, even if the store has no space', async (t) => {
+test('a frame whose write timed out is retried unchanged, even if the store is full, so no message is lost or duplicated', async (t) => {
   const store = await storeOf(t);
   const full = new RaftError('RAFT_OVERLOADED', 'full', {
     details: { outcome: 'rejected', resource: 'store' },
@@ -239,7 +241,7 @@ test('close() reports undelivered messages even if another loss was just reporte
   );
 });
 
-test('fetchSockets leaves no readable handshake on disk', async (t) => {
+test("after fetchSockets(), the secrets in a client's handshake do not appear in the store's files", async (t) => {
   const dataDir = directoryOf(t);
   const store = await storeOf(t, { dataDir });
   const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);

@@ -232,7 +232,7 @@ test.serial(
 );
 
 test.serial(
-  'with connectionStateRecovery, events arrive unchanged, and the adapter warns',
+  'with connectionStateRecovery, which is unsupported, the adapter reports an error but still delivers events',
   async (t) => {
     const store = await storeOf(t);
     const server = { connectionStateRecovery: {} };

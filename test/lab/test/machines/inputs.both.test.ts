@@ -1,6 +1,8 @@
 /**
  * Tests that `simulate()` finds the line at which a state machine depends on the clock, a timer or
- * random numbers, while it allows harmless uses such as logging and metrics.
+ * random numbers, while it allows harmless uses such as logging and metrics. It does so with a
+ * replay check, which applies the test's commands to extra instances under different clocks and
+ * random numbers, and compares the results of their queries.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -261,7 +263,7 @@ test('a timestamp that apply() stores and query() returns is reported if the sna
   t.regex(message, /snapshot\(\) omits part of the state/);
 });
 
-test('a metric that loops over the elapsed days is not made to cover more than five years @slow', async (t) => {
+test('the replay check does not make a metric that loops over the elapsed days cover more than five years @slow', async (t) => {
   const step = 'for (let days = 0; end < Date.now(); end += 864e5) if (++days > 5 * 365) throw 0;';
   // The module's instances share the metric, which starts at its first use.
   const create = 'let end = (log.startMs ??= Date.now());';

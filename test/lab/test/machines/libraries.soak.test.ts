@@ -91,7 +91,7 @@ for (const [mistake, source, right, wrong] of [
 }
 
 test.serial(
-  'diagnosing an incomplete snapshot never makes sql.js reuse a random file name',
+  'while simulate() diagnoses an incomplete snapshot, each sql.js instance still gets a different random file name',
   async (t) => {
     const source = onSqlite
       .replace('class Seats {', 'export const names = []; $& #count = 0;')

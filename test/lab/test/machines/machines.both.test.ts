@@ -1,6 +1,7 @@
 /**
  * Tests that `simulate()` detects and explains bugs in custom state machines, without false alarms
- * for correct ones. The state machines are in `fixtures/tables.ts`.
+ * for correct ones. The state machines are in `fixtures/tables.ts`. The check replays the test's
+ * commands on extra instances, with and without restoring a snapshot, and compares them.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -111,18 +112,21 @@ test.serial(
   },
 );
 
-test.serial('a warning about the encoding does not hide one about the order @slow', async (t) => {
-  const texts: string[] = [];
-  const { emitWarning } = process;
-  process.emitWarning = (text) => void texts.push(text);
-  t.teardown(() => Object.assign(process, { emitWarning }));
+test.serial(
+  "a warning about a snapshot's encoding does not suppress the warning about iteration order @slow",
+  async (t) => {
+    const texts: string[] = [];
+    const { emitWarning } = process;
+    process.emitWarning = (text) => void texts.push(text);
+    t.teardown(() => Object.assign(process, { emitWarning }));
 
-  await simulate({ seeds: 8, machines: machinesOf('two forms, reversed') }, fill);
+    await simulate({ seeds: 8, machines: machinesOf('two forms, reversed') }, fill);
 
-  t.is(texts.length, 2);
-  t.regex(texts.join(), /v8\.serialize\(\), which produced different bytes/);
-  t.regex(texts.join(), /in a different order after restore\(\)/);
-});
+    t.is(texts.length, 2);
+    t.regex(texts.join(), /v8\.serialize\(\), which produced different bytes/);
+    t.regex(texts.join(), /in a different order after restore\(\)/);
+  },
+);
 
 /** A machine without a state. */
 function machineWith(head: string, query: string): URL {
@@ -194,7 +198,7 @@ test('simulated nodes restart from snapshots, and send snapshots to a lagging fo
   t.true(sometimes.install >= 4 && sometimes.restart >= 4);
 });
 
-test('a large state is not checked in every seed @slow', async (t) => {
+test('to save time, a state machine with a large state is not checked in every seed @slow', async (t) => {
   const machines = machinesOf('spy');
   const { spied } = await import(machines.table.href);
   const counts: number[] = [];

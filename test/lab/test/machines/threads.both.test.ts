@@ -1,7 +1,8 @@
 /**
- * Tests that `simulate()` detects state machines that depend on distant dates, the locale, the time
- * zone or values computed at load time. It must pass their deterministic counterparts, and fail if
- * it cannot check a module.
+ * Tests that `simulate()` detects state machines whose behavior depends on the current date (even
+ * if it changes only in a distant year), the locale, the time zone, or values computed when the
+ * module loads. Deterministic versions of the same code must pass. The check loads the module on
+ * separate threads, and the seed fails if that is not possible.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
