@@ -1,7 +1,7 @@
 /**
- * The worker side of the actor runtime: the code that runs an actor (a task that communicates only
- * by messages) inside a thread that its supervisor started. The supervisor also monitors the actor,
- * and restarts it after a crash. A worker module calls `runActor`:
+ * The worker side of the actor runtime: the code that runs an actor (a message-driven task) inside
+ * a thread that its supervisor started. The supervisor also monitors the actor, and by default
+ * restarts it after a crash. A worker module calls `runActor`:
  *
  *     // counter-worker.ts
  *     await runActor(messageActor(() => counterHandlers()));

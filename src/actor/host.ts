@@ -1,8 +1,8 @@
 /**
  * Host threads, which let several actors of the actor runtime share one thread instead of having a
  * worker each. `HostThread` is a dedicated worker, and `currentThreadHost` uses the caller's own
- * thread. An actor is a task that communicates only by messages. The actors on a host start and
- * terminate independently.
+ * thread. An actor is a message-driven task. The actors on a host start and terminate
+ * independently.
  *
  * A hosted actor cannot be killed by terminating its thread, because the other actors would die
  * too. Its supervisor (`supervisor/thread.ts`) therefore asks the host (`startHosted` in

@@ -8,7 +8,7 @@
  * The client and the leader then measure the same silence on the same clock, and each expires its
  * own side of the lease (`client/leases/lapses.ts`, `replica/leases/silent-leases.ts`).
  *
- * If the leader revoked a lease that the client still considered valid, the client would never
+ * If the leader revoked a lease that the client still considered valid, the client might never
  * learn of its loss. An invariant prevents that: the client observes a silence at least as long as
  * any that a leader has observed. This holds because the leader reads the clock before the silent
  * flag, whereas ending a silence clears the flag before reading the clock.

@@ -1,8 +1,8 @@
 /**
  * Types that describe a running application callback (an _activity_): that of a transaction, of
- * `withLock` or of a cache's `getOrLoad`. A store call behaves differently inside such a callback,
- * so `nesting.ts` finds the activities that enclose each call. The queue and the cache also use
- * these interfaces to take part in a transaction, possibly from another copy of the package.
+ * `withLock` or of a cache's `getOrLoad`. A call can behave differently inside such a callback, so
+ * `nesting.ts` looks for the activities that enclose it. The queue and the cache also use these
+ * interfaces to take part in a transaction, possibly from another copy of the package.
  */
 import type { Page, PageQuery } from './operation.js';
 import type { Lock } from './store.js';

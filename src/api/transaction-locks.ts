@@ -3,10 +3,12 @@
  * (`key-locks.ts`). Without the locks, concurrent transactions on one key would all read the same
  * value, and all but one would have to retry.
  *
- * When a _run_ (one attempt of a transaction's callback) has finished, the run locks the keys that
- * it will write, and _publishes_ the values that it has read to the transactions that are waiting
- * for those keys. If another transaction has published a newer value than the run has read, the
- * run's commit is certain to fail.
+ * A _run_ (one attempt of a transaction's callback) locks keys as it reads them (`run-reader.ts`).
+ * When the callback has finished, the run _publishes_ the values that it has read to the
+ * transactions that are waiting for those keys. It releases the keys that it only read, and locks
+ * the other keys that it will write, except those that it increments without reading. A commit
+ * publishes the written values too. If another transaction has published a newer value than the run
+ * has read, the run's commit is certain to fail.
  */
 import type { Codec } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';

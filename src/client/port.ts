@@ -4,9 +4,9 @@
  * memory. `cluster.port()` creates one, and the application can post it to any thread.
  *
  * `openClient` registers the calling thread with the cluster's supervisor, which manages the nodes'
- * threads and connects clients to them. The thread becomes a _guest_: it gets a mailbox through
- * which it can exchange messages with the nodes, although the supervisor did not start it. An
- * `EmbeddedClient` then runs on that mailbox.
+ * threads and connects clients to them. Each call creates a _guest_: an actor with a mailbox
+ * through which it can exchange messages with the nodes, although the supervisor did not start its
+ * thread. An `EmbeddedClient` then runs on that mailbox.
  */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';

@@ -15,7 +15,8 @@
  *               | f64 | f64 | f64      |
  *
  * In a request, `closed` and `opened` are the numbers of ids and watches that follow the header.
- * `covered` is the revision up to which the watches have received all their changes.
+ * `covered` is the revision up to which watches have received all their changes: in a request, the
+ * watches that the node already knows, and in a report, those with ids up to `last id`.
  */
 import { EntryReader } from './entry.js';
 import type { PieceBuffer } from './snapshot-format.js';

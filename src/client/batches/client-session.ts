@@ -13,10 +13,11 @@
  * exceed this window must wait, because otherwise a retry of the oldest command would look like a
  * new command.
  *
- * The nodes keep each response until the client confirms that it has arrived. When they hold too
- * many unconfirmed responses, they _defer_ the session's batches: the batches are not applied, and
- * the client must resend them under new numbers (`state-machine/sessions/response-limits.ts`). The
- * window then shrinks to one batch, and grows again with each batch that gets a response.
+ * The nodes normally keep each response until the client confirms that it has arrived. When they
+ * hold too many unconfirmed responses, they _defer_ the session's batches: the batches are not
+ * applied, and the client must resend them under new numbers
+ * (`state-machine/sessions/response-limits.ts`). The window then shrinks to one batch, and grows
+ * again with each batch that gets a response.
  *
  * In a _named_ session, the application chooses the serial numbers, and the window does not apply.
  */

@@ -6,7 +6,7 @@
  * Every batch belongs to a _route_, which leads to the leader or to one specific node and has one
  * _outbox_ for reads and one for writes. A batch waits in its outbox for a back-off to finish, for
  * its session to be registered, for space in the serial number window, for a live node, or for
- * space in the shared-memory ring buffer that carries requests to that node. Whenever a wait may be
+ * space in the ring buffer or socket that carries requests to that node. Whenever a wait may be
  * over (a response arrives, the thread is woken, or a timer fires), `Requests` calls `pumpAll` to
  * send what it can.
  *

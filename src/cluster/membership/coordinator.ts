@@ -7,8 +7,8 @@
  * `LeaderConnection`. All access to the cluster goes through `ChangeHost`, so the same code also
  * runs in the simulator.
  *
- * A change leaves unneeded nodes behind: the removed ones if it succeeds, and the new ones if it
- * fails. Every change therefore ends by "settling" (`settle`): deleting the nodes that are not in
+ * A change can leave unneeded nodes behind: those that it removed, or new ones that never became
+ * members. Every change therefore ends by "settling" (`settle`): deleting the nodes that are not in
  * the committed configuration, and storing the membership record, the on-disk list of nodes. After
  * a failure or a restart, settling continues in the background until it succeeds. A failed call has
  * the outcome `rejected` if the change was certainly not applied, and `unknown` otherwise.

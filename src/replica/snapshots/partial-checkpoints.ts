@@ -8,8 +8,8 @@
  * normally taken before any of those versions is due to be freed. This also keeps the log short.
  *
  * A follower can only be sent a full snapshot. As soon as no follower needs the full snapshot, a
- * partial one replaces it. The next full snapshot can then reuse the memory, so a node never needs
- * space for two.
+ * partial one replaces it if `areAllowed`. The next full snapshot can then reuse the memory,
+ * instead of needing space for a second copy.
  */
 import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
 import type { ReplicaParts } from '../replica-options.js';

@@ -5,9 +5,10 @@
  * (`replica/leases/peer-owners.ts`).
  *
  * An owner that is connected to the gateway is alive. For any other, the gateway connects to the
- * owner's _liveness socket_, on which every client listens for this purpose. The operating system
- * accepts connections there even while the process is busy or frozen, and closes them when it
- * exits, so no timeouts or heartbeats are needed:
+ * owner's _liveness socket_, on which the client listens for this purpose
+ * (`../peer/liveness-socket.ts`). The operating system accepts connections there even while the
+ * process is busy or frozen, and closes them when it exits, so no timeouts or heartbeats are
+ * needed:
  *
  * - alive: the socket accepts the connection.
  * - dead: the socket refuses the connection, or the owner said `bye`.

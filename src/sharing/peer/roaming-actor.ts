@@ -5,8 +5,8 @@
  * through the nodes' ring buffers if the cluster runs in this process.
  *
  * To the client, a host failover looks like a restart of all nodes: they go down, and come back
- * with higher incarnation numbers, which count a node's starts. The client therefore resends its
- * writes within their sessions and resumes its watches, as after any crash.
+ * with higher incarnation numbers, which distinguish a node's runs. The client therefore resends
+ * its writes within their sessions and resumes its watches, as after any crash.
  *
  * The client keeps one member table (the list of nodes) across all hosts. The table is a copy of
  * the list that the host's socket server, the gateway, last sent, or of the real table if the

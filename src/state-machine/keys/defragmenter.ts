@@ -4,10 +4,10 @@
  * free a block only when it is empty (`memory/slab.ts`).
  *
  * Pages stay resident once they have been used, so freeing them helps only if they are needed
- * again. Defragmentation therefore starts only when few resident pages are free even though blocks
- * have many gaps. The allocator then marks the surplus blocks as _draining_ (closed to new values),
- * and the defragmenter walks the hash table once, a few keys at a time, and moves the values out of
- * those blocks.
+ * again. Defragmentation therefore starts only when blocks have many gaps, and either few resident
+ * pages are free or new pages have recently been needed. The allocator then marks the surplus
+ * blocks as _draining_ (closed to new values), and the defragmenter walks the hash table once, a
+ * few keys at a time, and moves the values out of those blocks.
  *
  * A version (one value of a key) can move only after its change has left the history (the list of
  * recent changes), because then only its key points to the version. A reader in another thread

@@ -1,7 +1,7 @@
 /**
  * Limits the memory that client sessions use to cache responses for retries. Dropping a response
  * that the client has not received would leave the outcome of its write unknown, so such a client
- * is slowed down instead.
+ * is slowed down instead. `mayLoseResponses` lists the exceptions.
  *
  * The size of a response is unknown until its batch is applied. A session may therefore cache a few
  * MiB of responses that its client has not acknowledged, and after that its next batch is

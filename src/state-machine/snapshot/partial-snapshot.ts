@@ -6,9 +6,9 @@
  *     whole     | everything before the keys | keys as of `from` | changes up to now | end |
  *
  * Versions (the values of keys) are immutable, and the store's history (its list of recent changes)
- * keeps the versions that a partial snapshot needs until the next snapshot is taken. A partial
- * snapshot therefore takes the same time and space for any number of keys. It is meaningful only
- * together with that memory, and never leaves its node.
+ * keeps the versions that a partial snapshot needs until the next snapshot has replaced it. A
+ * partial snapshot therefore takes the same time and space for any number of keys. It is meaningful
+ * only together with that memory, and never leaves its node.
  *
  * If the node's thread exits, the restarted node expands the partial snapshot into a whole one
  * before it writes to the memory. The node finds the keys in the hash table, which is complete no
