@@ -21,14 +21,15 @@ const timeoutMs = 30_000;
 /**
  * Settings for the runs with a shifted `context.nowMs`. `stepMs` is chosen so that the runs cover
  * every hour of the day and every weekday within a year. The last three fields limit the total
- * commands, bytes of results and snapshots, and real time of all runs.
+ * commands, bytes of results and snapshots, and real time of all runs. The time limit is generous,
+ * because a busy computer that reaches it checks fewer dates, and can miss a bug.
  */
 const moved = {
   runs: 24,
   stepMs: 15 * dayMs + 7 * 3_600_000,
   commands: 4_096,
   bytes: 2 ** 23,
-  ms: 2_000,
+  ms: 10_000,
 } as const;
 
 /** What all threads of one check have in common. */

@@ -159,6 +159,20 @@ test('a query may return locale-dependent text and values computed at load time 
   await t.notThrowsAsync(simulate(optionsOf(t, { 'm.mjs': source }), enter));
 });
 
+test('a time zone bug that shows only in December is detected even if the thread stalls for two seconds @slow', async (t) => {
+  t.timeout(300_000);
+  // Only the first worker thread stalls, as it might on a busy computer.
+  const marker = JSON.stringify(join(directoryOf(t), 'stalled'));
+  const top = `import { mkdirSync } from 'node:fs'; import { isMainThread } from 'node:worker_threads';
+    const stall = () => !isMainThread && mkdirSync(${marker}, { recursive: true }) &&
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);`;
+  const source = moduleOf([top, '(stall(), date.getUTCMonth() === 11 && date.getHours())']);
+
+  const { message } = await failureOf(optionsOf(t, { 'm.mjs': source }), enter);
+
+  t.regex(message, /apply\(\) depends on the local time zone/);
+});
+
 const salted: Code = ['const salt = Math.random();', 'salt'];
 const layouts: Record<string, Record<string, string>> = {
   'an imported CommonJS file': {
