@@ -5,10 +5,10 @@
  * One comparison over the span detects new and modified keys. etcd cannot compare a key count,
  * however, so each key also needs its own comparison, or its deletion would go unnoticed.
  *
- * Lock keys (`NAME/LEASE_ID`) are stored among the application's keys, and a new one must not count
- * as a change to the range. `stateOf` therefore reads the range again just before the commit and
- * checks the guard in the client, ignoring lock keys. The comparisons then require only that
- * nothing changed after this second read. This approach needs no history either.
+ * By default, lock keys (`NAME/LEASE_ID`) are stored among the application's keys, and a new one
+ * must not count as a change to the range. `stateOf` therefore reads the range again just before
+ * the commit and checks the guard in the client, ignoring lock keys. The comparisons then require
+ * only that nothing changed after this second read. This approach needs no history either.
  */
 
 import { optionError } from '../../base/options/options.js';

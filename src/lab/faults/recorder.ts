@@ -8,7 +8,7 @@
  * old call in the background with `settle()`.
  *
  * A full run starts `observe`, awaits `run`, and then calls `finish`. `observe` runs the
- * _observer_, an extra client that watches all keys and records each change.
+ * _observer_, an extra client that watches all keys except those of locks, and records each change.
  */
 
 import type { BasicStore } from '../../api/store.js';

@@ -1,10 +1,11 @@
 /**
  * The phases of a simulation (`simulation.ts`) that follow its faults. Each one checks that the
- * healed cluster makes some kind of progress in time, and reports a violation if it does not.
- * Several phases first wait for the cluster to _converge_: to have one leader, the same log and
+ * healed cluster makes some kind of progress in time, and reports a violation if it does not. The
+ * first of these phases waits for the cluster to _converge_: to have one leader, the same log and
  * state on all nodes, and no pending request.
  *
- * Some runs have an _observer_, an extra client that watches all keys and records each change.
+ * Some runs have an _observer_, an extra client that watches all keys except those of locks, and
+ * records each change.
  */
 import { keysEnd } from '../faults/workload.js';
 import { convergenceProblem } from './checks/agreement.js';

@@ -4,8 +4,9 @@
  * `balsa/test` hold a reference to it, called `bed`.
  *
  * Each `SimThread` represents a process with its own store client. There is one for the test
- * function, one for each name passed to `sim.run` (a named client), and an internal one, called the
- * _operator_, which compacts the store's history and reads shared memory for the others.
+ * function, and one for each name passed to `sim.run` (a named client). Each cluster also has an
+ * internal client, the _operator_ (`stores/store-cluster.ts`), which compacts the store's history
+ * and reads shared memory for the threads.
  */
 
 import { RaftError } from '../../base/errors.js';

@@ -2,8 +2,8 @@
  * Turns the key presses in `balsa top` into `Order`s, actions such as "crash n2". It also holds the
  * two prompts: for a node's name, and for confirming a fault.
  *
- * A terminal reports a key that is held down as many presses, each of which would inject another
- * fault. A hotkey is therefore ignored if it follows the same key within `repeatMs`, or while its
+ * A terminal reports a key that is held down as many presses, each of which could repeat the
+ * action. A hotkey is therefore ignored if it follows the same key within `repeatMs`, or while its
  * previous order is still running.
  */
 import type { Clock } from '../../../base/time/clock.js';

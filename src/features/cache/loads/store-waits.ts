@@ -4,8 +4,8 @@
  *
  * A request that fails or outlasts `storeWaitMs` (one _period_) is reported to `onError` and
  * resolves to `undefined`, and `getOrLoad` continues without the cache. The wait is extended while
- * the cache's write queue is making fast progress, because the delay is then due to a local
- * backlog.
+ * the write queue of this cache handle (the result of one `openCache` call) is making fast
+ * progress, because the delay is then due to a local backlog.
  */
 import { type FailedOutcome, RaftError } from '../../../base/errors.js';
 import type { Writer } from '../writes/writer.js';

@@ -1,7 +1,7 @@
 /**
  * One attempt at a job in a job queue worker: a single run of the user's handler, from the moment
- * when the worker _claims_ (takes) the job until the outcome is decided. For that time, the attempt
- * occupies a _slot_, one unit of the worker's `concurrency`.
+ * when the worker _claims_ (takes) the job until the outcome is decided. The attempt occupies a
+ * _slot_, one unit of the worker's `concurrency`, until it calls `onEnd`.
  *
  * `Attempt` calls the handler, enforces the job's timeout, and implements `job.signal`,
  * `job.finish`, `job.progress` and `job.snooze`. When the handler returns or throws, the attempt

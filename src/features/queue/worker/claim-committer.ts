@@ -11,8 +11,8 @@
  *
  * A worker must not commit on the basis of outdated state. The commit therefore requires two keys
  * to be unchanged: the worker's own key, which disappears if the worker loses its lease, and the
- * queue's _fence_ key, which is written when the queue is paused, its limits change, or a running
- * job is cancelled.
+ * queue's _fence_ key, which is written, for example, when the queue is paused, its limits change,
+ * or a running job is cancelled.
  */
 import type { MoveResult } from '../../../api/store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';

@@ -1,7 +1,7 @@
 /**
- * Counts the jobs that a job queue worker is running. A worker has `concurrency` _slots_, and each
- * attempt (one run of the handler) occupies one. The worker's main loop (`claim-loop.ts`) takes
- * only as many new jobs as there are free slots.
+ * Counts the attempts that a job queue worker is running or is about to start. A worker has
+ * `concurrency` _slots_, and each attempt (one run of the handler) occupies one. The worker's main
+ * loop (`claim-loop.ts`) takes only as many new jobs as there are free slots.
  *
  * The slots belong to the worker and outlive its lease. A handler that has called `job.finish`
  * keeps running when the lease is lost, and must still count against `concurrency` after the worker

@@ -3,8 +3,8 @@
  * basic faults.
  *
  * Faults are grouped into _families_, such as partitions, message loss, crashes and clock jumps. A
- * scenario can restrict itself to a few families, because many runs with a few kinds of fault each
- * find more bugs than runs with all kinds (swarm testing).
+ * scenario can restrict itself to a few families (swarm testing), because one kind of fault can
+ * hide a bug that another would reveal.
  */
 import type { Prng } from '../../../base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';

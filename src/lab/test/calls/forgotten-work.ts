@@ -6,9 +6,9 @@
  * A correct test can leave work pending too, such as a heartbeat or the loser of a race, so the
  * check has two steps:
  *
- * First it picks the _suspects_. In a run without random faults, all pending work is suspect. A
- * fault can delay work that would normally have finished, so in a run with faults, only work that
- * started just as the test returned is suspect.
+ * First it picks the _suspects_. In a run without random faults, pending work is suspect no matter
+ * when it started. A fault can delay work that would normally have finished, so in a run with
+ * faults, only work that started just as the test returned is suspect.
  *
  * Then the simulation continues for a while. A suspect was forgotten if it finishes and its result
  * reaches a _floating_ promise, one that nothing awaits, catches or races (`floating-promises.ts`).
@@ -148,8 +148,8 @@ export class ForgottenWork {
       const { thread, call, begunAtMs, hasFailed } = cause;
       if (this.timerPromises.has(id)) return false;
       if (call && isDirect) return true;
-      // An async function awaited the call, but nothing awaited that function. If the process is
-      // still busy, the function may be an event handler, which is not meant to be awaited.
+      // The floating promise is not the call's own, but may be that of an async function. In a busy
+      // process, that function may be an event handler, which is not meant to be awaited.
       if (call && !isIdle(thread)) return false;
       return begunAtMs === endMs || hasFailed || !hasOnlyStopped(thread, late);
     };

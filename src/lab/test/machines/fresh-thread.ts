@@ -3,7 +3,7 @@
  * commands there. `fresh-module.ts` compares what such threads report.
  *
  * Two instances apply the commands in turn, while a third stays idle. If the two disagree or the
- * idle one changes, the instances share state. Further instances then apply the commands with
+ * idle one changes, the instances may share state. Further instances then apply the commands with
  * `context.nowMs` moved to other hours, weekdays and seasons, to expose code that depends on the
  * time zone only at certain times.
  */

@@ -3,10 +3,10 @@
  * and reports the first bug with an explanation.
  *
  * `check` turns the seed's recorded commands into a script (`script.ts`) and runs a series of
- * trials (`trials.ts`). Each trial replays the script on two instances of the state machine. One of
- * them also gets something that can differ between nodes, such as the clock, and both must still
- * behave alike. If one fails, `blame.ts` looks for the responsible line. `fresh-module.ts` adds the
- * checks that need a newly loaded module.
+ * trials (`trials.ts`). Each trial replays the script on two instances of the state machine. In
+ * most trials, one of them also gets something that can differ between nodes, such as the clock,
+ * and both must still behave alike. If a trial fails, `blame.ts` looks for the responsible line.
+ * `fresh-module.ts` adds the checks that need a newly loaded module.
  *
  * One `MachineCheck` serves all seeds of a `simulate` call. It keeps a cost budget, and skips seeds
  * that add nothing new.

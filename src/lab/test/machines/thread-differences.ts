@@ -1,10 +1,11 @@
 /**
  * Finds and describes the differences that reveal a nondeterministic state machine. `simulate`
  * replays the same commands on several instances of a user's state machine, in two worker threads
- * (`fresh-thread.ts`). A difference within one thread means that the instances share state. A
- * difference between the threads means that the state machine depends on an input such as the
- * clock. Each thread also has an _idle_ instance, which receives no commands and so must never
- * change.
+ * (`fresh-thread.ts`). A difference within one thread suggests that the instances share state,
+ * which `fresh-module.ts` confirms with different random numbers. A difference between the threads
+ * means that the state machine depends on an input such as the clock. Each thread also has an
+ * _idle_ instance, which receives no commands and so must not be affected by those of the other
+ * instances.
  */
 import { deserialize } from 'node:v8';
 import { bufferOf } from '../../../protocol/bytes.js';
