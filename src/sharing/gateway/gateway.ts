@@ -306,8 +306,9 @@ class Gateway implements Behavior, ConnectionOwner {
 
   /** Handles a notice from a client. Returns false if it must wait. */
   #handleNotice(connection: ClientConnection, frame: FrameReader): boolean {
-    if (frame.end - frame.start > noticeBytesMax)
-      throw protocolError('a control message that is too long');
+    const bytes = frame.end - frame.start;
+    if (bytes > noticeBytesMax)
+      throw protocolError(`a message of ${bytes} bytes (the limit is ${noticeBytesMax})`);
     const notice = readNotice<ClientNotice>(frame);
     const { owner } = connection;
     if (owner === undefined) this.#welcome(connection, notice);
