@@ -32,10 +32,10 @@ export const backup: Benchmark = benchmark({
   summary: 'measure export time',
   question: 'How long does an export take, and does it delay writes?',
   method:
-    'Exports an in-memory cluster to a file. Meanwhile, one client writes continuously, one ' +
-    'write at a time. The latency columns describe those writes, so `max` shows how long the ' +
-    'cluster was blocked. Finally, the benchmark restores a second cluster from the file, and ' +
-    'verifies its keys.',
+    'This benchmark exports an in-memory cluster to a file. Meanwhile, one client writes ' +
+    'continuously, one write at a time. The latency columns describe those writes, so `max` ' +
+    'shows how long the cluster was blocked. Finally, the benchmark restores a second cluster ' +
+    'from the file, and verifies its keys.',
   options: {
     nodes: settings.nodes,
     keys: { ...settings.keys, default: 1_000_000 },

@@ -29,9 +29,9 @@ export const catchUp: Benchmark = benchmark({
   summary: 'measure how fast a lagging follower catches up',
   question: 'How long does a follower take to catch up after an outage?',
   method:
-    'Crashes a follower, makes many writes while it is down, and restarts it under a ' +
-    'steady write load. `caught up after` is the time until the follower has applied all ' +
-    'committed entries. `via` shows whether it received log entries or a snapshot. The ' +
+    'This benchmark crashes a follower, makes many writes while it is down, and restarts it ' +
+    'under a steady write load. `caught up after` is the time until the follower has applied ' +
+    'all committed entries. `via` shows whether it received log entries or a snapshot. The ' +
     'latency columns describe the writes before, during and after the catch-up.',
   options: {
     nodes: settings.faultTolerantNodes,

@@ -19,12 +19,11 @@ export const changes: Benchmark = benchmark({
   summary: 'check membership changes in the simulator',
   question: 'Does the simulator find any failures during membership changes?',
   method:
-    'Runs the scenarios of `balsa sim --changes`, starting from seed 1, with one thread ' +
-    'per core. Each scenario combines membership changes with crashes, partitions, ' +
+    'This benchmark runs the scenarios of `balsa sim --changes`, starting from seed 1, with ' +
+    'one thread per core. Each scenario combines membership changes with crashes, partitions, ' +
     'snapshots and disk faults. A change is `rolled back` if another leader overwrites its ' +
-    'log entry. A seed fails if it violates an invariant, or if its history cannot be ' +
-    'shown to be linearizable. To reproduce a failure, run `balsa sim replay SEED ' +
-    '--changes`.',
+    'log entry. A seed fails if it violates an invariant, or if its history cannot be shown ' +
+    'to be linearizable. To reproduce a failure, run `balsa sim replay SEED --changes`.',
   options: {
     seeds: setting('number of seeds to run', integer({ min: 1, max: 10_000_000, default: 10_000 })),
   },

@@ -58,8 +58,8 @@ export const compare: Benchmark = benchmark({
   summary: 'compare with a Map, SQLite, lmdb, Redis and etcd',
   question: 'How fast is balsa compared with a Map, SQLite, lmdb, Redis and etcd?',
   method: [
-    'Writes and reads 100-byte values from one thread, first sequentially and then ' +
-      'concurrently, and shows the median of five rounds. `one set` and `one get` are the ' +
+    'This benchmark writes and reads 100-byte values from one thread, first sequentially and ' +
+      'then concurrently, and shows the median of five rounds. `one set` and `one get` are the ' +
       'time per sequential call. The `concurrent` columns are the total time for `--calls` ' +
       'calls.',
     'The stores differ in durability, so read each result together with its guarantee. ' +

@@ -63,10 +63,10 @@ export const downtime: Benchmark = benchmark({
   summary: 'measure the downtime after each kind of fault',
   question: 'How long are writes unavailable after a fault?',
   method:
-    'Runs a steady write load on a cluster on disk, and injects one fault at a time. ' +
-    '`downtime` is the longest gap between acknowledged writes, measured until a write ' +
-    'sent during the fault is acknowledged, and is the median over the trials. The fault ' +
-    'is then repaired, so every trial starts with a healthy cluster. The other nodes are ' +
+    'This benchmark runs a steady write load on a cluster on disk, and injects one fault at a ' +
+    'time. `downtime` is the longest gap between acknowledged writes, measured until a write ' +
+    'sent during the fault is acknowledged, and is the median over the trials. The fault is ' +
+    'then repaired, so every trial starts with a healthy cluster. The other nodes are ' +
     'notified immediately of a crash or a disk failure, except in the unannounced crash. A ' +
     'leader that `stands still` has its thread paused.',
   options: {

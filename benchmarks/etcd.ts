@@ -68,13 +68,13 @@ export const etcd: Benchmark = benchmark({
   summary: 'compare durable writes with etcd',
   question: 'How fast is balsa on disk, compared with etcd?',
   method:
-    'Measures durable sets on balsa and on a real etcd cluster of the same size. The two ' +
-    'are measured alternately on the same disk. balsa receives its load from one Node.js ' +
-    'thread. etcd receives its load from `h2load`, which is written in C and uses little ' +
-    'CPU, or from Node.js through `@grpc/grpc-js` if `h2load` is not installed. `ratio` is ' +
-    "balsa's throughput divided by etcd's, and `p99 ratio` is the same for the p99 " +
-    'latency. See docs/etcd/comparison.md for how the two differ. The benchmark is skipped ' +
-    'if etcd is not installed.',
+    'This benchmark measures durable sets on balsa and on a real etcd cluster of the same ' +
+    'size. The two are measured alternately on the same disk. balsa receives its load from ' +
+    'one Node.js thread. etcd receives its load from `h2load`, which is written in C and uses ' +
+    'little CPU, or from Node.js through `@grpc/grpc-js` if `h2load` is not installed. ' +
+    "`ratio` is balsa's throughput divided by etcd's, and `p99 ratio` is the same for the p99 " +
+    'latency. See docs/etcd/comparison.md for how the two differ. The benchmark is skipped if ' +
+    'etcd is not installed.',
   options,
   examples: { 'durable sets': '' },
   tiny: '--seconds 0.1 --keys 100 --outstanding 16',

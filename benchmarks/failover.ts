@@ -26,12 +26,11 @@ export const failover: Benchmark = benchmark({
   summary: 'measure failover time after a leader crash',
   question: 'How long are writes unavailable when the leader crashes?',
   method:
-    "Repeatedly kills the leader's thread under a steady write load. `failover time` is " +
-    'the median time from the kill until a write sent after it is acknowledged. `× ' +
-    'election timeout` is that time divided by the maximum election timeout. By default, ' +
-    'the crash is announced: the cluster notifies the other nodes immediately. With ' +
-    '`--no-announce`, they wait for their election timeout, as they would on a real ' +
-    'network.',
+    "This benchmark repeatedly kills the leader's thread under a steady write load. `failover " +
+    'time` is the median time from the kill until a write sent after it is acknowledged. `× ' +
+    'election timeout` is that time divided by the maximum election timeout. By default, the ' +
+    'crash is announced: the cluster notifies the other nodes immediately. With ' +
+    '`--no-announce`, they wait for their election timeout, as they would on a real network.',
   options: {
     nodes: settings.faultTolerantNodes,
     kills: setting(

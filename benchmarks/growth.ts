@@ -37,12 +37,12 @@ export const growth: Benchmark = benchmark({
   summary: 'measure how costs grow with the number of keys',
   question: 'Does any cost grow faster than the data?',
   method: [
-    'Measures each store size in fresh processes, through the public API, with three nodes ' +
-      'and 100-byte values. `get`, `set` and `range` (10 keys) are the latencies of ' +
-      'sequential calls spread over the whole store. `new key` is the time per key to fill ' +
-      'an in-memory store, with 1,024 writes in flight. `memory` is the peak memory use of ' +
-      'the process up to that point. `opening` is the time from opening a data directory ' +
-      'with these keys until the first `get` returns.',
+    'This benchmark measures each store size in fresh processes, through the public API, with ' +
+      'three nodes and 100-byte values. `get`, `set` and `range` (10 keys) are the latencies of ' +
+      'sequential calls spread over the whole store. `new key` is the time per key to fill an ' +
+      'in-memory store, with 1,024 writes in flight. `memory` is the peak memory use of the ' +
+      'process up to that point. `opening` is the time from opening a data directory with these ' +
+      'keys until the first `get` returns.',
     '`steepest` names the metric that grew the most since the previous size. `growth ' +
       'ratio` is its growth divided by that of the data, so a value above 1 means that it ' +
       'grows faster than the data.',

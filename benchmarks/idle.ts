@@ -48,9 +48,9 @@ export const idle: Benchmark = benchmark({
   summary: 'measure CPU use when idle and under light load',
   question: 'How much CPU does a cluster use when idle and under a light load?',
   method: [
-    'Writes one key, waits two seconds, and then measures the CPU use of the whole ' +
-      'process, as a percentage of one core. `memory` is the resident memory of the process ' +
-      'at the end.',
+    'This benchmark writes one key, waits two seconds, and then measures the CPU use of the ' +
+      'whole process, as a percentage of one core. `memory` is the resident memory of the ' +
+      'process at the end.',
     'Each store then receives 5 and 50 writes per second, on disk and in fresh processes. ' +
       'Each rate is measured for at most 20 s, after a warm-up of half the measured time. ' +
       'The results for balsa include the client, while those for the other stores do not. ' +

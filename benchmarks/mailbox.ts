@@ -35,9 +35,9 @@ export const mailbox: Benchmark = benchmark({
   summary: 'measure messaging between two threads',
   question: 'What are the latency and throughput of messages between two threads?',
   method:
-    'Sends 16-byte messages to another thread and back, one at a time, and shows the ' +
-    "round-trip latency. Then sends messages as fast as possible to that thread's mailbox " +
-    '(a ring buffer in shared memory), and counts how many arrive per second.',
+    'This benchmark sends 16-byte messages to another thread and back, one at a time, and ' +
+    'shows the round-trip latency. It then sends messages as fast as possible to that ' +
+    "thread's mailbox (a ring buffer in shared memory), and counts how many arrive per second.",
   options: { seconds: { ...settings.seconds, default: 2 } },
   examples: { '16-byte messages': '' },
   tiny: '--seconds 0.1',

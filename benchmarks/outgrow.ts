@@ -58,10 +58,10 @@ export const outgrow: Benchmark = benchmark({
   summary: "measure the store's overhead on etcd",
   question: 'How much overhead does the store add on etcd, compared with a bare client?',
   method:
-    "Starts three etcd members on this machine. balsa's store and a bare `@grpc/grpc-js` " +
-    'client alternately write to 1,024 keys. With `exactlyOnce`, each write has an ' +
-    'idempotency key. Writes to a single key must stay in order, so they are sent one at a ' +
-    "time. The ratios are the store's results divided by those of the bare client. " +
+    "This benchmark starts three etcd members on this machine. balsa's store and a bare " +
+    '`@grpc/grpc-js` client alternately write to 1,024 keys. With `exactlyOnce`, each write ' +
+    'has an idempotency key. Writes to a single key must stay in order, so they are sent one ' +
+    "at a time. The ratios are the store's results divided by those of the bare client. " +
     'Finally, a watch receives many changes, and the run fails if one is missing or out of ' +
     'order. The benchmark is skipped if etcd is not installed.',
   options,

@@ -25,12 +25,12 @@ export const pauses: Benchmark = benchmark({
   summary: 'measure how long a large state blocks a node',
   question: 'How long does a large state block its node in a single step?',
   method:
-    'Fills a state machine with keys that have 100-byte values. Each round then takes a ' +
-    'snapshot piece by piece while more sets are applied, and restores it into a second ' +
-    'state machine. The benchmark times every step that a node cannot interrupt. Each row ' +
-    'comes from the round in which that kind of step had the lowest maximum, so different ' +
-    'rows may come from different rounds. The state machine is filled only once, so the ' +
-    'first row does not depend on `--rounds`.',
+    'This benchmark fills a state machine with keys that have 100-byte values. Each round ' +
+    'then takes a snapshot piece by piece while more sets are applied, and restores it into a ' +
+    'second state machine. The benchmark times every step that a node cannot interrupt. Each ' +
+    'row comes from the round in which that kind of step had the lowest maximum, so different ' +
+    'rows may come from different rounds. The state machine is filled only once, so the first ' +
+    'row does not depend on `--rounds`.',
   options: {
     keys: { ...settings.keys, default: 1_000_000 },
     rounds: setting(

@@ -34,12 +34,12 @@ export const recovery: Benchmark = benchmark({
   summary: 'measure crash recovery from a long log',
   question: 'How long does a node take to recover from a long log?',
   method:
-    'Writes a long log on a single node without taking a snapshot, kills the node, and ' +
-    'restarts it. `ready after` is the time from the `createCluster` call until a ' +
+    'This benchmark writes a long log on a single node without taking a snapshot, kills the ' +
+    'node, and restarts it. `ready after` is the time from the `createCluster` call until a ' +
     'linearizable read returns, and `CPU` is the CPU time of the process over that period. ' +
-    "`cold` means that the files were not in the operating system's page cache. The run " +
-    'fails unless the node recovers the same state as before. The last five columns break ' +
-    'recovery down into steps, which are measured separately on one thread.',
+    "`cold` means that the files were not in the operating system's page cache. The run fails " +
+    'unless the node recovers the same state as before. The last five columns break recovery ' +
+    'down into steps, which are measured separately on one thread.',
   options: {
     // Log files grow in steps of up to 16 MiB, so a short log cannot be measured accurately.
     bytes: {

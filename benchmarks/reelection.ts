@@ -46,9 +46,9 @@ export const reelection: Benchmark = benchmark({
   summary: 'count the terms needed to elect a new leader',
   question: 'How many terms does it take to elect a new leader?',
   method:
-    'Makes several nodes fail, always including the leader, and counts the terms until ' +
-    'another node is elected. More than one term means that the vote was split. The next ' +
-    'trial starts when all nodes are back and have the same log. The remaining nodes ' +
+    'This benchmark makes several nodes fail, always including the leader, and counts the ' +
+    'terms until another node is elected. More than one term means that the vote was split. ' +
+    'The next trial starts when all nodes are back and have the same log. The remaining nodes ' +
     'detect a `cut` (network partition) by their election timeout, but are notified of a ' +
     '`crash` immediately. For comparison, `course` is the number of terms that a student ' +
     'project in a distributed systems course reported for its own Raft implementation.',

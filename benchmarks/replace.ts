@@ -33,11 +33,11 @@ export const replace: Benchmark = benchmark({
   summary: 'measure write latency while a node is replaced',
   question: 'How does replacing a node affect clients?',
   method:
-    'Fills a store, runs a steady write load, and calls `replaceNode` for a follower. The ' +
-    'latency columns describe the writes before and during that call, each timed from its ' +
-    'scheduled start. `ratio` is `p99 during` divided by `p99 before`. `max after` is the ' +
-    "slowest write just after the call, while the old node's memory is freed. `failed` " +
-    'counts failed writes, and `elections` counts the elections since the call.',
+    'This benchmark fills a store, runs a steady write load, and calls `replaceNode` for a ' +
+    'follower. The latency columns describe the writes before and during that call, each ' +
+    'timed from its scheduled start. `ratio` is `p99 during` divided by `p99 before`. `max ' +
+    "after` is the slowest write just after the call, while the old node's memory is freed. " +
+    '`failed` counts failed writes, and `elections` counts the elections since the call.',
   options: {
     nodes: settings.faultTolerantNodes,
     keys: { ...settings.keys, default: 1_000_000 },

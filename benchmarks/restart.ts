@@ -24,11 +24,11 @@ export const restart: Benchmark = benchmark({
   summary: 'measure restart time and disk use',
   question: 'How long does a cluster take to restart, and how much disk space does it use?',
   method:
-    'Writes keys to a cluster on disk, and then closes and reopens it several times. ' +
-    '`ready after` is the time from the `createCluster` call until a linearizable read ' +
-    'returns, and `CPU` is the CPU time of the process over that period. `close` is the ' +
-    'time to shut down. `directory` is the size of the largest node directory after the ' +
-    'first shutdown, and `peak directory` is the largest size seen up to then.',
+    'This benchmark writes keys to a cluster on disk, and then closes and reopens it several ' +
+    'times. `ready after` is the time from the `createCluster` call until a linearizable read ' +
+    'returns, and `CPU` is the CPU time of the process over that period. `close` is the time ' +
+    'to shut down. `directory` is the size of the largest node directory after the first ' +
+    'shutdown, and `peak directory` is the largest size seen up to then.',
   options: {
     keys: { ...settings.keys, default: 100_000 },
     writes: setting(

@@ -20,10 +20,10 @@ export const simulate: Benchmark = benchmark({
   summary: 'measure the speed of simulate() from balsa/test',
   question: 'How many seeds per second does a simulation test run?',
   method:
-    'Calls `simulate` from `balsa/test` on one thread, first without faults and then with ' +
-    'the default faults. For each seed, two clients of a three-node cluster increment a ' +
-    'counter with `retry` enabled, and the test checks the result. The time includes the ' +
-    'JIT warm-up during the first seeds.',
+    'This benchmark calls `simulate` from `balsa/test` on one thread, first without faults ' +
+    'and then with the default faults. For each seed, two clients of a three-node cluster ' +
+    'increment a counter with `retry` enabled, and the test checks the result. The time ' +
+    'includes the JIT warm-up during the first seeds.',
   options: {
     seeds: setting('number of seeds per row', integer({ min: 1, max: 1_000_000, default: 1_000 })),
   },

@@ -23,10 +23,11 @@ export const simulation: Benchmark = benchmark({
   summary: 'measure the speed of the simulator behind balsa sim',
   question: 'How much faster than real time does the simulator run?',
   method:
-    'Runs scenarios on one thread, starting from seed 1. `swarm` uses the random clusters, ' +
-    'faults and checks of `balsa sim`. `calm` uses three nodes, no faults, and 100 calls ' +
-    'per simulated second. `speedup` is the simulated time divided by the elapsed time, ' +
-    'and `CPU speedup` is the simulated time divided by the CPU time of the process.',
+    'This benchmark runs scenarios on one thread, starting from seed 1. `swarm` uses the ' +
+    'random clusters, faults and checks of `balsa sim`. `calm` uses three nodes, no faults, ' +
+    'and 100 calls per simulated second. `speedup` is the simulated time divided by the ' +
+    'elapsed time, and `CPU speedup` is the simulated time divided by the CPU time of the ' +
+    'process.',
   options: {
     seeds: setting('number of seeds per row', integer({ min: 1, max: 100_000, default: 200 })),
   },

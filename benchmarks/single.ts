@@ -42,12 +42,12 @@ export const single: Benchmark = benchmark({
   summary: 'measure the latency of a single write',
   question: 'How long does a single write take, compared with a message to another thread?',
   method:
-    'First measures the `round trip` time of a message to another thread. Then repeatedly ' +
-    'writes one key to a three-node cluster, one write at a time, in memory and on disk. ' +
-    '`threads` is the number of threads that the nodes share. With 0, they run on the ' +
-    "application's thread. `floor` is a practical lower limit: the p50 of two bare threads " +
-    'that only wake each other and, on disk, write and sync a record, as a leader and one ' +
-    'follower must.',
+    'This benchmark first measures the `round trip` time of a message to another thread. It ' +
+    'then repeatedly writes one key to a three-node cluster, one write at a time, in memory ' +
+    'and on disk. `threads` is the number of threads that the nodes share. With 0, they run ' +
+    "on the application's thread. `floor` is a practical lower limit: the p50 of two bare " +
+    'threads that only wake each other and, on disk, write and sync a record, as a leader and ' +
+    'one follower must.',
   options: { seconds: { ...settings.seconds, default: 2 }, dataDir: settings.dataDir },
   examples: { '3 nodes': '' },
   tiny: '--seconds 0.1',

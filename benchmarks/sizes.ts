@@ -27,9 +27,9 @@ export const sizes: Benchmark = benchmark({
   summary: 'compare clusters of different sizes',
   question: 'How does the number of nodes affect performance?',
   method:
-    'Runs the same load on clusters of different sizes, one after another. All nodes share ' +
-    "this machine's cores. `ratio` is each cluster's throughput divided by that of the " +
-    'first.',
+    'This benchmark runs the same load on clusters of different sizes, one after another. All ' +
+    "nodes share this machine's cores. `ratio` is each cluster's throughput divided by that " +
+    'of the first.',
   options: {
     sizes: {
       help: 'cluster sizes to measure, in nodes',

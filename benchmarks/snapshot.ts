@@ -51,13 +51,13 @@ export const snapshot: Benchmark = benchmark({
   summary: 'measure how snapshots affect write latency',
   question: 'How much does taking a snapshot of a large state delay writes?',
   method:
-    'Writes at a steady rate to a cluster with many keys, whose nodes take snapshots ' +
-    'automatically. The `saving` row covers the time during which any node is taking a ' +
-    'snapshot, and `otherwise` covers the rest. `blocked` is the longest time that a node ' +
-    'spent in one event-loop iteration, and `own` is the same without the time it waited ' +
+    'This benchmark writes at a steady rate to a cluster with many keys, whose nodes take ' +
+    'snapshots automatically. The `saving` row covers the time during which any node is ' +
+    'taking a snapshot, and `otherwise` covers the rest. `blocked` is the longest time that a ' +
+    'node spent in one event-loop iteration, and `own` is the same without the time it waited ' +
     "for a CPU. `loop delay` is the p99 delay of a node's event loop. The percentiles are " +
-    'write latencies, and `ratio` is their p99 during snapshots divided by their p99 the ' +
-    'rest of the time.',
+    'write latencies, and `ratio` is their p99 during snapshots divided by their p99 the rest ' +
+    'of the time.',
   options,
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--keys 10 --value-bytes 100000 --rate 300 --seconds 1',

@@ -41,11 +41,11 @@ export const start: Benchmark = benchmark({
   summary: "measure a new cluster's time to its first write",
   question: 'How long does a new cluster take to complete its first write?',
   method:
-    'Starts a fresh process that imports balsa, creates in-memory clusters and writes one ' +
-    'key to each. The time runs from the `createCluster` call until all writes are ' +
-    'acknowledged, and is the median over the rounds. For comparison, a `bare thread` ' +
-    'loads nothing and sends one message, so no node can start faster. Nodes start faster ' +
-    'after `balsa compile` has cached their bytecode.',
+    'This benchmark starts a fresh process that imports balsa, creates in-memory clusters and ' +
+    'writes one key to each. The time runs from the `createCluster` call until all writes are ' +
+    'acknowledged, and is the median over the rounds. For comparison, a `bare thread` loads ' +
+    'nothing and sends one message, so no node can start faster. Nodes start faster after ' +
+    '`balsa compile` has cached their bytecode.',
   options: {
     rounds: setting(
       'number of times to measure each row',

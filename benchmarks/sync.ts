@@ -22,8 +22,9 @@ export const sync: Benchmark = benchmark({
   summary: 'compare blocking and thread-pool disk syncs',
   question: 'How long does a disk sync take as a blocking call, and through the thread pool?',
   method:
-    'Writes 4 KiB to a file and syncs it with `fdatasync`. Alternates between blocking ' +
-    'calls (`in the call`) and asynchronous calls, which use the Node.js thread pool.',
+    'This benchmark writes 4 KiB to a file and syncs it with `fdatasync`. It alternates ' +
+    'between blocking calls (`in the call`) and asynchronous calls, which use the Node.js ' +
+    'thread pool.',
   options: { seconds: { ...settings.seconds, default: 2 }, dataDir: settings.dataDir },
   examples: { '4 KiB': '' },
   tiny: '--seconds 0.1',

@@ -19,11 +19,11 @@ export const throughput: Benchmark = benchmark({
   summary: 'measure throughput, latency and failover time',
   question: 'What are the throughput and latency, and what does consensus cost?',
   method:
-    'Runs a load on a cluster in this process, alternating with a baseline: the same store ' +
-    "on one thread without consensus. `ratio` is the cluster's throughput divided by the " +
-    "baseline's. `trips` is the median latency divided by the round-trip time of a message " +
-    'to another thread. `cores` is the CPU time of the whole process divided by the ' +
-    'measured time.',
+    'This benchmark runs a load on a cluster in this process, alternating with a baseline: ' +
+    "the same store on one thread without consensus. `ratio` is the cluster's throughput " +
+    "divided by the baseline's. `trips` is the median latency divided by the round-trip time " +
+    'of a message to another thread. `cores` is the CPU time of the whole process divided by ' +
+    'the measured time.',
   options: pointSettings,
   examples: {
     '1,024 sets at a time': '',

@@ -52,7 +52,8 @@ export const verbs: Benchmark = benchmark({
   question:
     'What do reads, transactions, ranges and watches cost, and how much memory does a key use?',
   method:
-    `Uses a three-node cluster in memory. Reads are sequential, over ${count(readKeys)} ` +
+    'This benchmark uses a three-node cluster in memory. ' +
+    `Reads are sequential, over ${count(readKeys)} ` +
     'keys. The range scan covers a tenth of all keys, and `longest turn` is the longest ' +
     'time that a node was blocked during it. Watch latency is the time from a `set` call ' +
     `in another thread until ${watchers} watchers have received the change, one change at ` +

@@ -62,9 +62,9 @@ const manyCalls = excerptOf(throughput, {
 const oneSet = excerptOf(single, {
   question: 'How long does a single write take?',
   method: [
-    'Writes one key repeatedly, awaiting each write before the next. `threads` is the number ' +
-      'of threads that the three nodes share (default: 3). With 0, the nodes run on the ' +
-      "application's thread.",
+    'This benchmark writes one key repeatedly, awaiting each write before the next. `threads` ' +
+      'is the number of threads that the three nodes share (default: 3). With 0, the nodes run ' +
+      "on the application's thread.",
     '`floor` is a practical lower limit for the latency. It is the p50 of threads that run ' +
       'no Raft code and only wake each other. In the on-disk case, those threads also write ' +
       'and sync a record.',
@@ -371,8 +371,8 @@ const replacing = excerptOf(replace, {
 
 const exporting = excerptOf(backup, {
   method:
-    'Exports a million keys to a file, while a client makes one write at a time. That ' +
-    "client's longest write shows how long the export blocked the cluster.",
+    'This benchmark exports a million keys to a file, while a client makes one write at a ' +
+    "time. That client's longest write shows how long the export blocked the cluster.",
   rows: ['duration', /./],
   columns: [['during', 'operation'], 'duration', 'file size', ['max', 'longest write']],
   isSteady: true,

@@ -33,9 +33,9 @@ const memory: Section = {
     summary: throughput.summary,
     question: 'How much memory does a long run use?',
     method:
-      'Measures the resident memory of the whole process at the start of the measurement and ' +
-      'at its peak. Nodes compact their logs, so memory use depends on the load but not on ' +
-      'the length of the run.',
+      'This benchmark measures the resident memory of the whole process at the start of the ' +
+      'measurement and at its peak. Nodes compact their logs, so memory use depends on the ' +
+      'load but not on the length of the run.',
     options: throughput.options,
     examples: { '1,024 sets at a time': '--no-baseline' },
     tiny: throughput.tiny,
