@@ -78,7 +78,7 @@ const clientName = {
   expected: clientIdOption.expected,
   accept: clientIdOption.accept,
 } as Option<string>;
-/** The store settings of the test function, whose calls should outlast any fault. */
+/** The store settings of the test and the operator, whose calls should outlast any fault. */
 const longTimeoutSettings: StoreSettings = {
   retry: false,
   exactlyOnce: true,
@@ -181,6 +181,7 @@ export class TestBed implements ThreadHost, StoreCluster {
    */
   isOnEtcd: boolean;
   isOver = false;
+  #operator: SimThread | undefined;
   #names = 0;
   readonly #busyMsMax: number;
   readonly reader: StoreReader;
@@ -222,6 +223,15 @@ export class TestBed implements ThreadHost, StoreCluster {
     this.work = new ForgottenWork(this.world);
     this.stores = new Stores(this);
     this.test = this.#add(ownNames[0], longTimeoutSettings);
+  }
+
+  /**
+   * An internal client that compacts the store's history, and reads shared memory on behalf of
+   * clients that call `peek`.
+   */
+  get operator(): SimThread {
+    this.#operator ??= this.#add(ownNames[1], longTimeoutSettings);
+    return this.#operator;
   }
 
   get leader(): BootedReplica | undefined {
@@ -373,7 +383,7 @@ export class TestBed implements ThreadHost, StoreCluster {
     return {
       isMain: false,
       isNamed: true,
-      readsMemory: false,
+      readsMemory: name === ownNames[1],
       polls: this.polls,
       limits,
       engine: etcd && etcdEngineOptions(etcd),
