@@ -62,7 +62,9 @@ test('a file whose comment says that it needs a separate process gets one', (t) 
   const folder = join(root, 'test');
   const all = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   const asking = filesOf(all, { mode: 'short' }).filter((path) => {
-    return /A file of its own[,:]/.test(readFileSync(join(folder, path), 'utf8'));
+    return /The test has a file(?: to itself|, and so a process)/.test(
+      readFileSync(join(folder, path), 'utf8'),
+    );
   });
 
   t.true(asking.length > 0);
