@@ -1,14 +1,14 @@
 /**
- * Tests behavior on the simulated etcd that occurs only at an internal limit or with a rare
- * ordering of messages. Range reads fetch keys in pages, whose size adapts to the values. `once` is
- * the option for an idempotency key.
+ * Tests rare cases of the etcd-backed store against a simulated etcd: range reads that span several
+ * pages, conditional writes that race with another writer, and lost messages during writes, lock
+ * releases and watches.
  */
 import test from 'ava';
 import { all, codeOf } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 
 test.serial(
-  'the page size grows again after a scan in which every value filled a page',
+  'after a scan of very large values, the page size grows again, so 100 small values take only two requests',
   async (t) => {
     const etcd = new DrivenEtcd();
     const store = etcd.client({}, { pageBytesMax: 100_000 }).store();
@@ -28,12 +28,14 @@ test.serial(
   },
 );
 
+// `once` is the option for an idempotency key. The entry must match the result's revision so that a
+// watch that starts at that revision misses no change.
 for (const [name, write] of Object.entries({
-  'set with once': (store) => store.set('a', 1, { ifAbsent: true, once: 'k' }),
-  'cas with a long value': (store) => store.cas('a', 'x'.repeat(20_000), 1),
+  'set() with ifAbsent and once': (store) => store.set('a', 1, { ifAbsent: true, once: 'k' }),
+  'cas() with a long expected value': (store) => store.cas('a', 'x'.repeat(20_000), 1),
 })) {
   test.serial(
-    `a failed ${name} returns an entry that matches its revision, so a watch from there misses nothing`,
+    `if the condition of ${name} is false while another client keeps writing the key, the result contains the entry as of result.revision`,
     async (t) => {
       const etcd = new DrivenEtcd();
       const store = await etcd.until(etcd.client().open());
@@ -69,7 +71,7 @@ test.serial('a lock release that timed out can be retried, and then frees the lo
 });
 
 test.serial(
-  "a write has the outcome 'unknown' if its idempotency key may have recorded a failed condition",
+  "if expire() finds no key and the response to storing its idempotency record is lost, the outcome is 'unknown'",
   async (t) => {
     const etcd = new DrivenEtcd();
     const client = etcd.client();
@@ -93,7 +95,7 @@ test.serial(
 );
 
 test.serial(
-  'count() with reverse includes all keys of a range that is read in several pieces',
+  'count() with reverse includes all keys of a range that is read in several pages',
   async (t) => {
     const etcd = new DrivenEtcd();
     const store = etcd.client({}, { pageKeys: 1 }).store({ separateLocks: true });

@@ -1,6 +1,7 @@
 /**
- * Tests that a state machine's factory and methods must be synchronous, although its module may use
- * top-level await.
+ * Tests that a state machine's factory, `createStateMachine()`, and its methods must be
+ * synchronous, although its module may use top-level await. An async function is rejected when the
+ * module is loaded. An ordinary function that returns a promise fails when it is called.
  */
 import test from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
@@ -52,7 +53,7 @@ test('an async factory or method is rejected when joining a shared store @slow',
     await t.throwsAsync(join(url), naming(name));
 });
 
-test('a promise or thenable from apply or query fails that call', async (t) => {
+test('if apply() or query() returns a promise or thenable, the call fails with RAFT_MACHINE_FAILED', async (t) => {
   for (const code of ['late', '() => new (class { then() {} })()']) {
     await using cluster = await open(sumWith(`apply: ${code}, query: ${code}`));
 
@@ -65,7 +66,7 @@ test('a promise or thenable from apply or query fails that call', async (t) => {
   }
 });
 
-test('a promise from restore stops the start, and the data stays intact', async (t) => {
+test('if restore() returns a promise, the cluster fails to start, and its data stays intact', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await open(sumWith(), { dataDir });
@@ -78,7 +79,7 @@ test('a promise from restore stops the start, and the data stays intact', async 
   t.like(await cluster.submit(1), { result: 101 });
 });
 
-test('an export reports a promise from snapshot instead of timing out', async (t) => {
+test('if snapshot() returns a promise, exportSnapshot() fails with RAFT_MACHINE_FAILED instead of timing out', async (t) => {
   for (const size of [1, 3]) {
     await using cluster = await open(sumWith('snapshot: late'), { size });
     const file = `${directoryOf(t)}/export.balsa`;

@@ -1,9 +1,11 @@
 /**
- * Tests that jobs wait, and none is discarded, when the store and its reserved space (the reserve)
- * are full. A "kept" job has `keepMs`, so completing it needs space. The tests run in virtual time.
+ * Tests that a queue's jobs wait, and none is discarded, when the store is full and its reserved
+ * space (headroom that ordinary writes cannot use) has run out too. A worker needs space to record
+ * that a job failed, and to complete a job with `keepMs`, the option that retains a job and its
+ * result after completion.
  *
- * An outage is a period in which every handler fails. The reserve is divided into parts, so that
- * failed jobs cannot use all of it.
+ * The tests run in virtual time. Several simulate an outage of a mail server, during which every
+ * handler fails.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { changeFailedJobs } from '../../../src/features/queue/bulk.js';
@@ -41,7 +43,7 @@ function inSmallStore(run) {
   });
 }
 
-/** Leaves 10 large failed jobs and a kept one, and a backlog of jobs that are about to fail. */
+/** Leaves 10 large failed jobs, a completed job, and a backlog of jobs that are about to fail. */
 async function prepareOutage(
   { queue, work, runs, useUpSpace },
   { count = 40, priority = 0 } = {},
@@ -95,13 +97,13 @@ const inBulk = (store, verb) =>
   changeFailedJobs({ store, name: 'q' }, verb, new AbortController().signal);
 const remedies = {
   'deleting other keys': [({ freeSpace }) => freeSpace(), 50],
-  remove: [({ queue }, ids) => Promise.all(ids.map((id) => queue.remove(id))), 40],
-  'queue remove --all-failed': [({ store }) => inBulk(store, 'remove'), 40],
-  clear: [({ queue }) => queue.clear(), 0],
+  'queue.remove()': [({ queue }, ids) => Promise.all(ids.map((id) => queue.remove(id))), 40],
+  'the command "queue remove --all-failed"': [({ store }) => inBulk(store, 'remove'), 40],
+  'queue.clear()': [({ queue }) => queue.clear(), 0],
 };
 
 for (const [title, [remedy, failed]] of Object.entries(remedies)) {
-  soak(`a queue that is waiting for space resumes promptly after ${title}`, (t) =>
+  soak(`a queue that is waiting for space resumes promptly once space is freed by ${title}`, (t) =>
     inSmallStore(async (world) => {
       const { queue, work, runs } = world;
       const ids = await prepareOutage(world);
@@ -135,10 +137,10 @@ soak('retrying the failed jobs after an outage frees space for a waiting queue',
 );
 
 for (const [way, complete] of Object.entries({
-  return: () => {},
-  'call finish': (job) => job.finish(() => {}),
+  'return normally': () => {},
+  'call finish()': (job) => job.finish(() => {}),
 })) {
-  soak(`a backlog drains automatically after an outage, if its handlers ${way}`, (t) =>
+  soak(`after an outage, a full store's backlog drains once the handlers ${way}`, (t) =>
     inSmallStore(async ({ queue, work, useUpSpace }) => {
       await queue.addMany(Array(100).fill('x'.repeat(400)), { backoffMs: 0 });
       await useUpSpace();
@@ -193,7 +195,7 @@ soak(
 
 for (const moment of ['starts', 'claims']) {
   soak(
-    `if the reserve is exhausted when a worker ${moment}, it resumes promptly once space is freed`,
+    `if all space is used up before a worker ${moment} its first job, the job completes promptly once space is freed`,
     (t) =>
       inSmallStore(async ({ store, queue, work, errors, useUpSpace, freeSpace }) => {
         await queue.add(0, { delayMs: 5_000, group: 'g' });
@@ -219,7 +221,7 @@ const completions = {
 };
 
 for (const [way, handler] of Object.entries(completions)) {
-  soak(`a kept job whose handler ${way} waits for space, and runs once`, (t) =>
+  soak(`a job with keepMs runs once and waits for space to complete (its handler ${way})`, (t) =>
     inSmallStore(async ({ queue, work, runs, errors, useUpSpace, freeSpace }) => {
       await queue.addMany(upTo(40), { ...kept, ...once });
       await useUpSpace();
@@ -236,7 +238,7 @@ for (const [way, handler] of Object.entries(completions)) {
   );
 
   soak(
-    `worker restarts lose no job and use little reserved space if a kept job's handler ${way}`,
+    `restarting workers in a full store loses no job with keepMs and uses little reserved space (the handler ${way})`,
     (t) =>
       inSmallStore(async ({ store, queue, work, runs, useUpSpace, freeSpace }) => {
         await queue.addMany(upTo(400), { ...kept, backoffMs: 0 });
@@ -244,7 +246,8 @@ for (const [way, handler] of Object.entries(completions)) {
 
         await restartOften(() => work(handler, { concurrency: 50 }));
 
-        // These take 60 of the 64 KiB in the third part of the reserve.
+        // The reserved space is divided into parts, so that failed jobs cannot use all of it.
+        // These writes need 60 of the 64 KiB in the third part, which must still be free.
         for (const at of upTo(60)) {
           await store.atomic().set(`~${at}`, 'x'.repeat(980)).commit({ reserveBytes: 1_024 });
         }
@@ -315,7 +318,7 @@ for (const [title, [jobOptions, queueOptions]] of Object.entries({
   );
 }
 
-soak("the job's timeoutMs applies again after finish has waited for space", (t) =>
+soak("the job's timeoutMs applies again after finish() has waited for space", (t) =>
   inSmallStore(async ({ queue, work, useUpSpace, freeSpace }) => {
     const { id } = await queue.add(0, { ...kept, ...once, timeoutMs: 2_000 });
     await useUpSpace();
@@ -350,26 +353,24 @@ soak('a finish() that is waiting for space respects its timeoutMs, its signal an
   }),
 );
 
-soak(
-  'snoozed jobs that then fail wait for space instead of using the last part of the reserve',
-  (t) =>
-    inSmallStore(async ({ queue, work, runs, useUpSpace, freeSpace }) => {
-      await queue.addMany(upTo(50), once);
-      let isDown = false;
-      work((job) => (isDown ? fail() : job.snooze(outageMs)));
-      await settle();
-      await useUpSpace();
-      isDown = true;
-      await sleep(outageMs);
-      const { active, failed } = await queue.counts();
-      t.true(active > 0 && active <= parkedJobs, `${active}`);
-      t.is(runs.length, 50 + failed + active);
+soak('snoozed jobs that then fail wait for space instead of using up all the reserved space', (t) =>
+  inSmallStore(async ({ queue, work, runs, useUpSpace, freeSpace }) => {
+    await queue.addMany(upTo(50), once);
+    let isDown = false;
+    work((job) => (isDown ? fail() : job.snooze(outageMs)));
+    await settle();
+    await useUpSpace();
+    isDown = true;
+    await sleep(outageMs);
+    const { active, failed } = await queue.counts();
+    t.true(active > 0 && active <= parkedJobs, `${active}`);
+    t.is(runs.length, 50 + failed + active);
 
-      await freeSpace();
-      await sleep(resumeMs);
+    await freeSpace();
+    await sleep(resumeMs);
 
-      t.deepEqual(await queue.counts(), { ...none, failed: 50 });
-    }),
+    t.deepEqual(await queue.counts(), { ...none, failed: 50 });
+  }),
 );
 
 soak(
