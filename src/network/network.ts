@@ -125,7 +125,7 @@ export class Network<T> extends Installer {
   submit(frame: NetworkFrame<T>, nowMs: number): number | undefined {
     this.#advance(nowMs);
     if (!(frame.byteLength >= 0)) {
-      throw invalidValue('frame.byteLength', frame.byteLength, 'a number from 0');
+      throw invalidValue('frame.byteLength', frame.byteLength, 'a non-negative number');
     }
     const link = this.#links.of(frame.source, frame.destination);
     if (link === undefined) {

@@ -8,13 +8,13 @@ import { pieceLimits } from '../state-machine/snapshot/contents-snapshot.js';
 
 export interface NodeBounds extends StoreBounds {
   /**
-   * The number of keys that one loop iteration may change before applying pauses, even within an
-   * entry (`state-machine/work.ts`). This takes 1 to 4 ms.
+   * The maximum number of keys that the state machine changes in one loop iteration, which takes 1
+   * to 4 ms. It then pauses, even in the middle of an entry (`state-machine/work.ts`).
    */
   readonly applyStepsMax: number;
   /**
-   * No further batch is added to an entry that has reached this size. The records that an entry
-   * changes must fit into a CPU cache.
+   * The target size of a log entry. No more batches are added to an entry of this size, so that the
+   * records that it changes fit into a CPU cache.
    */
   readonly entryBytesWanted: number;
   /**
@@ -26,10 +26,7 @@ export interface NodeBounds extends StoreBounds {
   readonly orderedClientsMax: number;
   /** The target size of the response to one batch of reads. Building it takes a few ms. */
   readonly readBytesWanted: number;
-  /**
-   * After this many bytes of read responses, further reads wait for the next loop iteration (a
-   * "turn").
-   */
+  /** After this many bytes of read responses, further reads wait for the next loop iteration. */
   readonly turnReadBytesMax: number;
   /**
    * The maximum size of one part of a response or watch report. A larger part would delay other
@@ -72,27 +69,33 @@ export interface NodeBounds extends StoreBounds {
    */
   readonly lockUpdatesMax: number;
   /**
-   * The number of exited threads, or single leases, that one batch releases. The batch fits into
-   * the smallest allowed entry size.
+   * The maximum number of commands in a batch that releases leases. Each command releases either
+   * the leases of one exited thread, or one lease of a client that an injected fault has cut off.
+   * The limit keeps the batch within the smallest allowed entry size.
    */
   readonly endedOwnersMax: number;
   /**
-   * The number of batches per loop iteration that release the leases of clients cut off by a fault.
+   * The maximum number of batches that the leader proposes in one loop iteration to release the
+   * leases of clients that an injected fault has cut off.
    */
   readonly silentBatchesMax: number;
   /**
-   * The number of such leases that one search collects. The next search runs once they are
-   * proposed.
+   * The maximum number of expired or revoked leases that the leader collects in one scan of the
+   * clients that an injected fault has cut off. The next scan runs once their release is proposed.
    */
   readonly silentLeasesMax: number;
   /**
-   * When a node tracks this many lease owners in other processes, it forgets those that are dead or
-   * lost. It can query the gateway, the actor that serves those processes, for them again.
+   * The size limit of a node's cache of lease owners in other processes. At this size, the node
+   * evicts the owners that are dead or whose state is unknown. If it needs one again, it queries
+   * the gateway, the actor that serves those processes.
    */
   readonly knownOwnersMax: number;
   /** The size of the pieces in which a snapshot is written. */
   readonly pieceBytes: number;
-  /** The maximum number of keys, including deleted ones, that are scanned for one such piece. */
+  /**
+   * The maximum number of keys, including deleted ones, that are scanned to write one piece of a
+   * snapshot.
+   */
   readonly pieceLooksMax: number;
   /**
    * The minimum size of an InstallSnapshot part. A smaller one would not be worth the round trip.
@@ -105,9 +108,14 @@ export interface NodeBounds extends StoreBounds {
    * before it responds to any write, while its code is still unoptimized.
    */
   readonly digestPieceBytes: number;
-  /** The most background work that one loop iteration does, in bytes. This takes several ms. */
+  /**
+   * The maximum amount of background work in one loop iteration, in bytes. This takes several ms.
+   */
   readonly turnBytesMax: number;
-  /** The corresponding limit while clients are writing. This takes less time than a disk sync. */
+  /**
+   * The amount of background work in one loop iteration while clients are writing, in bytes. This
+   * takes less time than a disk sync.
+   */
   readonly busyTurnBytes: number;
 }
 

@@ -3,14 +3,15 @@
  * one, require a recovery, or fail. Every start and every CLI command uses the same function,
  * `decide`.
  *
- * The input is a survey (`survey.ts`), a plain-data description of what is on disk: each
- * directory's identity file, which names its cluster and node, its membership record
- * (`members.json`), and possibly its log. This file does no I/O. A "signpost" is an extra copy of
- * the membership record on a path that the options name, which shows that a cluster exists even if
- * its nodes are elsewhere.
+ * This file does no I/O. Its input is a `Survey` (`survey.ts`), which describes what each directory
+ * contains: the identity file, which names the cluster and the node, the saved member list
+ * (`members.json`), and optionally the log.
  *
- * If the evidence is unclear, the decision is to fail. It never guesses, and never starts an empty
- * cluster where one may have run.
+ * An extra copy of the member list, called a signpost, may be stored on a path given in the
+ * options. It shows that a cluster exists even if the nodes' directories are somewhere else.
+ *
+ * If the evidence is unclear, `decide` fails. It never guesses, and never starts an empty cluster
+ * where one may have run.
  */
 import { basename } from 'node:path';
 import { RaftError } from '../../base/errors.js';
@@ -80,8 +81,8 @@ export interface Verdicts {
 export type Failures = ReadonlyMap<NodeId, RaftError>;
 
 /**
- * Decides how to proceed with the directories in `places`. Logs are considered only if the survey
- * includes them, since each node also checks its own log when it starts.
+ * Decides how to proceed with the directories in `places`. The survey may omit the logs, in which
+ * case they are not checked here. Each node still checks its own log when it starts.
  */
 export function decide(
   survey: Survey,
@@ -117,8 +118,9 @@ export function decide(
     return { kind: 'open', clusterId, leading, nodes };
   }
   const errors = hasMajority ? [] : nodes.flatMap(({ refusal }) => refusal ?? []);
-  // Report the root cause. A data format 1 node gets `RAFT_STORAGE_FAILED` only because too few of
-  // the other nodes are available to upgrade it.
+  // Prefer an error other than `RAFT_STORAGE_FAILED`, because that code may be only a symptom: a
+  // node whose log is in data format 1 reports it when too few other nodes are available to upgrade
+  // the log.
   const cause = errors.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? errors[0];
   const error = cause
     ? (withRecoveryAdvice(cause) as RaftError)
@@ -151,8 +153,8 @@ export function initialVerdictOf(
 }
 
 /**
- * Completes the verdicts. Rejects directories that are empty, damaged or belong to another node,
- * and stale copies that could elect a second leader.
+ * Returns the nodes with an error added for each directory that cannot be used: one that is empty,
+ * is damaged, belongs to another node, or is a stale copy that could elect a second leader.
  */
 export function evaluateNodes(
   survey: Survey,
@@ -213,7 +215,7 @@ function decideWithoutNodes(
   found: readonly NodeVerdict[],
 ): Decision {
   if (places.stored !== undefined) return reject(allNodesLostError(places));
-  // An unreadable directory may belong to an earlier cluster.
+  // Do not bootstrap if a directory is unreadable, because it may hold an existing cluster's data.
   for (const { refusal, error } of found) {
     if (refusal === undefined) continue;
     const cause = error?.code === 'RAFT_STORAGE_CORRUPT' ? error : refusal;
@@ -251,8 +253,8 @@ function findEarlierCluster(
   if (survey.isPerNode) return undefined;
   if (home.identity !== undefined)
     return earlierClusterError(root, `the files of ${home.identity.nodeId}`);
-  // A log with no identity and no membership record may belong to a node that replaced the initial
-  // members.
+  // Do not bootstrap if any subdirectory has data files but neither an identity file nor a member
+  // list. Whatever its name, it may hold a node that joined this cluster as a replacement.
   const nameless = foldersOf(survey).find((folder) => {
     const isNamed = folder.identity ?? membershipRecordIn(folder)?.record;
     return !isNamed && folder.names.some((name) => dataFile.test(name));
@@ -262,7 +264,8 @@ function findEarlierCluster(
       root,
       `a log without a valid identity.json in ${nameless.directory}`,
     );
-  // Clusters whose nodes have different names can share a directory.
+  // Consider only clusters that share a node name with this one, because another cluster with
+  // different node names may use the same parent directory.
   const stray = nodesOfMainCluster(foldersOf(survey).filter(hasIdentity).filter(hasOneOf(ids)))[0];
   if (stray === undefined) return undefined;
   const { nodeId, nodes } = stray.identity;
@@ -309,7 +312,7 @@ function withoutOthers(error: RaftError): RaftError {
   return new RaftError(error.code, message, { cause: error, details: error.details });
 }
 
-/** The error for a cluster of which only signposts are left. */
+/** The error for a cluster whose member list still exists, but whose nodes' data is all missing. */
 export function allNodesLostError({
   founders: initialMembers,
   directories,

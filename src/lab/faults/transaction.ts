@@ -108,7 +108,11 @@ async function commit(
     else if (step.op === 'set') write.set(step.key, step.value, expiryOf(step));
     else if (step.op === 'increment') write.increment(step.key, step.value);
     else if (step.op === 'delete' && 'key' in step) write.delete(step.key);
-    else throw new RangeError(`A transaction with checks does not support this '${step.op}' step.`);
+    else
+      throw new RangeError(
+        `A transaction with checks does not support this '${step.op}' step. ` +
+          "Use only 'check', 'set', 'increment' and single-key 'delete' steps.",
+      );
   }
   return writeResultOf(await write.commit(options));
 }
@@ -123,7 +127,11 @@ function performStep(tx: Tx, step: SeenStep): Promise<unknown> | undefined {
   if (step.op === 'set') tx.set(step.key, step.value, expiryOf(step));
   else if (step.op === 'increment') tx.increment(step.key, step.value);
   else if (step.op === 'delete' && 'key' in step) tx.delete(step.key);
-  else throw new RangeError(`An interactive transaction does not support this '${step.op}' step.`);
+  else
+    throw new RangeError(
+      `An interactive transaction does not support this '${step.op}' step. Use only 'get', ` +
+        "'count', 'entries', 'keys', 'set', 'increment' and single-key 'delete' steps.",
+    );
   return undefined;
 }
 

@@ -325,7 +325,10 @@ class PlayedChannel implements Channel {
   begin(lane: Lane, kind: number, bodyBytesMax: number, correlationId: number = 0): boolean {
     const letter = this.#attempts[this.#next];
     if (letter === undefined)
-      throw new RangeError('The node sent more messages in playback than when it was recorded.');
+      throw new RangeError(
+        'The node sent more messages in playback than when it was recorded. ' +
+          'Check that the input log is unmodified and was recorded by this version of balsa.',
+      );
     this.#next += 1;
     if (letter !== '.') {
       this.refusal = rejectionsByLetter[letter as keyof typeof rejectionsByLetter] ?? 'full';
@@ -346,6 +349,9 @@ class PlayedChannel implements Channel {
   /** Throws if the node made fewer send attempts than it did on its real thread. */
   assertAllSent(): void {
     if (this.#next < this.#attempts.length)
-      throw new RangeError('The node sent fewer messages in playback than when it was recorded.');
+      throw new RangeError(
+        'The node sent fewer messages in playback than when it was recorded. ' +
+          'Check that the input log is unmodified and was recorded by this version of balsa.',
+      );
   }
 }

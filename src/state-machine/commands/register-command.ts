@@ -2,9 +2,10 @@
  * The state machine's handler for `op.register`, which opens a client session. A session caches the
  * responses to a client's writes so that retries are not applied twice (dissertation §6.3).
  *
- * A session is either named, and can then be resumed by its name, or anonymous. An anonymous
- * session can have an owner, the client thread with whose exit it is removed. In a log that 0.6.0
- * or 0.7.0 wrote, the command may also set the owner of a session that is already open.
+ * A session is either named or anonymous. A client can resume a named session by its name. An
+ * anonymous session can be owned by a client thread, and is then removed when that thread exits. In
+ * a log written by 0.6.0 or 0.7.0, the command may also set the owner of a session that is already
+ * open.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';
@@ -22,7 +23,8 @@ export function register(
   response: ResponseWriter,
 ): void {
   const { bytes, keyEnd, valueEnd } = command;
-  // A value is the owner's name. The argument is then the id of an open session, or 0 to open one.
+  // If the command's value field is not empty, it holds the name of the session's owner. The first
+  // argument is then the id of an open session, or 0 to open a new anonymous session.
   if (command.format >= ownerRules && valueEnd > keyEnd) {
     // If the given session no longer exists, the client finds out with its next batch.
     const clientId = command.argument(0) || sessions.register('', time.sessionMs).clientId;
@@ -30,8 +32,9 @@ export function register(
     response.push(outcome.registered, numbersAsBytes(clientId, 0));
     return;
   }
-  // The key is the session's name. Only `resume` remembers the serial numbers of an evicted session
-  // of that name, and the command requests it by having an arguments field.
+  // The command's key field holds the session's name, which is empty for an anonymous session. A
+  // command that has an arguments field uses `resume`, which rejects the serial numbers that an
+  // evicted session of the same name has seen. Otherwise, an evicted session starts from scratch.
   const session = command.has(commandFlag.hasArguments)
     ? sessions.resume(command.key(), time.sessionMs)
     : sessions.register(command.key(), time.sessionMs);

@@ -75,7 +75,7 @@ export function readSegmentHeader(
   const found = { version: bytes.readUInt32LE(8), sequence: bytes.readUInt32LE(12) };
   rejectNewerFormat(path, found.version);
   if (!isKnownVersion(found.version)) {
-    throw corruptionError(path, 8, `the header has the unknown format version ${found.version}`);
+    throw corruptionError(path, 8, `the header has an invalid format version (${found.version})`);
   }
   if (found.sequence !== sequence) {
     throw corruptionError(
