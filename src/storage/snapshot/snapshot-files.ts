@@ -63,7 +63,11 @@ export class SnapshotFileReader extends PieceReader {
       if (!head?.isSound) throw corruptionError(path, 0, 'the snapshot header is invalid');
       rejectNewerFormat(path, head.version);
       if (!isKnownVersion(head.version)) {
-        throw corruptionError(path, 8, `the header has the unknown format version ${head.version}`);
+        throw corruptionError(
+          path,
+          8,
+          `the header has an invalid format version (${head.version})`,
+        );
       }
       if (!head.metadata.equals(metadataOf(location))) {
         throw corruptionError(path, 0, 'the snapshot belongs to a different node or cluster');
