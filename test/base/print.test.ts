@@ -182,7 +182,8 @@ test.serial(
 
     t.regex(
       describe(Object.assign(value, Object.fromEntries(wide(1)))),
-      /^{ proxy: {}, a: \[Getter]/,
+      // Node.js 26 labels a proxy.
+      /^{ proxy: (?:{}|Proxy\({}\)), a: \[Getter]/,
     );
   },
 );
