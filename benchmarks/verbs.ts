@@ -10,6 +10,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import { openGuest } from '../src/actor/guest.js';
+import type { Transaction } from '../src/api/store.js';
 import { isRaftError } from '../src/base/errors.js';
 import { count, micros } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
@@ -168,12 +169,13 @@ async function transactions(cluster: Cluster, { seconds, context }: Size): Promi
     ['a', transfers],
     ['b', 0],
   ]);
-  const transfer = (): Promise<void> =>
-    cluster.transaction(async (tx) => {
-      const [a = 0, b = 0] = [await tx.get<number>('a'), await tx.get<number>('b')];
-      tx.set('a', a - 1);
-      tx.set('b', b + 1);
-    });
+  const move = async (tx: Transaction): Promise<void> => {
+    const [a = 0, b = 0] = [await tx.get<number>('a'), await tx.get<number>('b')];
+    tx.set('a', a - 1);
+    tx.set('b', b + 1);
+  };
+  // The last transfer waits for all others, which exceeds the default timeout on a busy computer.
+  const transfer = (): Promise<void> => cluster.transaction(move, { timeoutMs: 120_000 });
   const times: number[] = [];
   for (let left = Math.ceil(30 * seconds); left > 0; left -= 1) {
     context.signal.throwIfAborted();
