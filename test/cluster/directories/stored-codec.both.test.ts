@@ -65,7 +65,7 @@ soak(
 
     await t.throwsAsync(lateIn({ dataDir }));
     await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }));
-    t.deepEqual(await lateIn({ dataDir, codec: 'bytes' }), new TextEncoder().encode('{"is":true}'));
+    t.deepEqual(await lateIn({ dataDir, codec: 'bytes' }), Buffer.from('{"is":true}'));
     await balsaHere(['migrate', '--from', dataDir, '--to', join(folder, 'copy')]);
 
     t.deepEqual(await lateIn({ dataDir: join(folder, 'copy'), codec: 'json' }), late);
