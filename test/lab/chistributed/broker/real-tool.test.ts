@@ -1,6 +1,11 @@
 /**
  * Tests the `balsa-node` executable under the original chistributed, a teaching tool written in
- * Python. The test is skipped unless CHISTRIBUTED_SRC points to the tool's source code.
+ * Python. The test is skipped unless CHISTRIBUTED_SRC points to the tool's source code:
+ *
+ *     CHISTRIBUTED_SRC=/path/to/chistributed npx ava test/lab/chistributed/broker/real-tool.test.ts
+ *
+ * The tool needs the Python packages pyzmq, tornado and colorama. Set CHISTRIBUTED_PYTHON if your
+ * Python executable is not `python3`.
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
