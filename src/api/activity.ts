@@ -12,7 +12,7 @@ export type Activity =
   | { readonly kind: 'transaction'; readonly client: object; readonly run: RunningTransaction }
   /** `id` names both the store and the lock. */
   | { readonly kind: 'lock'; readonly client: object; readonly id: string; readonly lock: Lock }
-  /** A call of a framework adapter, which is never part of an enclosing transaction. */
+  /** A call of a framework adapter, which no enclosing transaction or lock affects. */
   | { readonly kind: 'adapter' }
   | Load;
 

@@ -48,6 +48,8 @@ interface ThreadState {
   readonly loadKeys: WeakMap<object, Map<string, number>>;
   /** The number of transaction callbacks that are running. */
   transactions: number;
+  /** The number of `withLock` callbacks that are running. */
+  locks: number;
 }
 
 /** The store, the queue and the cache are bundled separately, so each has a copy of this module. */
@@ -67,16 +69,21 @@ function newThreadState(): ThreadState {
     loads: 0,
     loadKeys: new WeakMap(),
     transactions: 0,
+    locks: 0,
   };
   Reflect.defineProperty(globalThis, stateKey, { value });
   return value;
 }
 
-/** Returns the running callbacks that made the current call or await it, innermost first. */
+/**
+ * Returns the running callbacks that made the current call or await it, innermost first. A
+ * framework adapter's call hides the callbacks around it.
+ */
 export function enclosing(): Activity[] {
   const found: Activity[] = [];
   for (const name of functionNames()) {
     const activity = thread.runners.get(name)?.deref()?.activity;
+    if (activity?.kind === 'adapter') break;
     if (activity) found.push(activity);
   }
   return found;

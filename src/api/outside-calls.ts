@@ -154,10 +154,12 @@ export class OutsideCalls implements WriteGate {
     });
     this.#refill(0);
     locks.running += 1;
+    thread.locks += 1;
     try {
       return await runAs({ kind: 'lock', client: this.#parts.client, id, lock }, code, undefined);
     } finally {
       listener[Symbol.dispose]();
+      thread.locks -= 1;
       locks.running -= 1;
       locks.lost -= lost;
     }
@@ -220,8 +222,8 @@ export class OutsideCalls implements WriteGate {
   }
 
   /**
-   * Calls `send` for a write of the queue or the cache, unless a transaction's callback awaits it.
-   * `advice` says what to do instead.
+   * Calls `send` for a write of the queue or the cache, or for a state machine's command, unless a
+   * transaction's callback awaits it. `advice` says what to do instead.
    */
   featureWrite<T>(advice: string, send: () => Promise<T>): Promise<T> {
     const isTraced = this.nesting.mayBeInside && this.#mayTrace();
@@ -302,13 +304,11 @@ export class OutsideCalls implements WriteGate {
   }
 
   /**
-   * Returns the innermost transaction among the callbacks, unless a cache's `load` function or a
-   * framework adapter's call is nested inside it. Their calls are not part of the transaction.
+   * Returns the innermost transaction among the callbacks, unless a cache's `load` function is
+   * nested inside it. The calls of a `load` function are not part of the transaction.
    */
   #runIn(activities: readonly Activity[]): RunningTransaction | undefined {
-    const found = activities.find(
-      (one) => one.kind === 'load' || one.kind === 'adapter' || this.#isOwn(one),
-    );
+    const found = activities.find((one) => one.kind === 'load' || this.#isOwn(one));
     return found?.kind === 'transaction' ? found.run : undefined;
   }
 

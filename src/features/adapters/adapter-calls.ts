@@ -1,11 +1,12 @@
 /**
- * Runs the calls of a framework adapter under its timeout, and keeps them out of any transaction
- * whose callback awaits them.
+ * Runs the calls of a framework adapter under its timeout, and hides them from the callbacks of
+ * transactions and of `withLock` that await them.
  *
- * The store normally rejects a write that such a callback makes without `tx`, and adds its reads to
- * the transaction (`api/outside-calls.ts`). Neither suits an adapter, which cannot be given a `tx`.
- * Keyv swallows errors, so a rejected `delete` would silently leave a stale entry. And if an adapter
- * read a key and then wrote it, the transaction would conflict with that write on every run.
+ * The store normally rejects or fences a write that such a callback makes on the store itself, and
+ * adds its reads to the transaction (`api/outside-calls.ts`). None of that suits an adapter, which
+ * cannot be given a `tx` or a `lock`. Keyv swallows errors, so a rejected `delete` would silently
+ * leave a stale entry. And if an adapter read a key and then wrote it, the transaction would
+ * conflict with that write on every run.
  */
 import type { Activity } from '../../api/activity.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -14,15 +15,17 @@ import { runAs, thread } from '../../api/nesting.js';
 
 const adapterCall: Activity = { kind: 'adapter' };
 
+const mayBeEnclosed = (): boolean => thread.transactions + thread.locks > 0;
+
 export class AdapterCalls extends CallLimit {
   override run<T>(work: (call: Call) => Promise<T>, options?: CallLimitOptions): Promise<T> {
-    if (thread.transactions === 0) return super.run(work, options);
+    if (!mayBeEnclosed()) return super.run(work, options);
     return super.run((call) => runAs(adapterCall, work, call), options);
   }
 
   override steps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
     // With a timeout, each step already goes through `run`.
-    const needsRun = thread.transactions > 0 && this.timeoutMs === undefined;
+    const needsRun = mayBeEnclosed() && this.timeoutMs === undefined;
     return needsRun ? this.#runSteps(items) : super.steps(items);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Tests adapter calls that a transaction's callback awaits. An adapter cannot use `tx`, so its calls
- * take effect immediately and are not part of the transaction.
+ * Tests adapter calls that the callback of a transaction or of `withLock` awaits. An adapter cannot
+ * be given `tx` or `locked`, so its calls behave as they do anywhere else.
  */
 import test from 'ava';
 import { Keyv } from 'keyv';
@@ -77,7 +77,31 @@ for (const [name, open] of Object.entries(counters)) {
     t.is(Number(await counter.read()), 2);
     t.is(await store.get('order'), 'paid');
   });
+
+  test(`a write through ${name} inside withLock is applied after the lock is lost`, async (t) => {
+    await using store = await openStore({ threads: 0 });
+    const counter = open(store);
+    await counter.write(1);
+
+    await store.withLock('lock', async () => {
+      await store.breakLock('lock');
+      await counter.write(2);
+    });
+
+    t.is(Number(await counter.read()), 2);
+  });
 }
+
+test('a session store’s touch(), which uses its own transaction, works inside a transaction', async (t) => {
+  await using store = await openStore({ threads: 0 });
+  const sessions = new SessionStore(store);
+  const expires = new Date(Date.now() + 3_600_000);
+  await sessions.set('id', { cookie: { expires: new Date(Date.now() + 60_000) } });
+
+  await store.transaction(async () => await sessions.touch('id', { cookie: { expires } }));
+
+  t.deepEqual(new Date((await sessions.get('id')).cookie.expires), expires);
+});
 
 for (const bytesMax of [undefined, 2 ** 20]) {
   test(`Keyv's delete() and clear() remove entries inside a transaction, ${bytesMax ? 'with' : 'without'} bytesMax`, async (t) => {
@@ -90,5 +114,18 @@ for (const bytesMax of [undefined, 2 ** 20]) {
 
     await store.transaction(async () => await keyv.clear());
     t.is(await keyv.get('b'), undefined);
+  });
+
+  test(`a value that Keyv deletes and sets again inside a transaction survives the commit, ${bytesMax ? 'with' : 'without'} bytesMax`, async (t) => {
+    await using store = await openStore({ threads: 0 });
+    const keyv = new Keyv(new KeyvStore(store, { bytesMax }));
+    await keyv.set('a', 'old');
+
+    await store.transaction(async () => {
+      await keyv.delete('a');
+      await keyv.set('a', 'new');
+    });
+
+    t.is(await keyv.get('a'), 'new');
   });
 }
