@@ -345,7 +345,8 @@ export interface Store<V = Value> extends BasicStore<V> {
    * `code` receives a store, `locked`, whose writes succeed only while the lock is held. If the
    * holder loses the lock, for example because it was paused, those writes reject with
    * `RAFT_LEASE_ENDED`, even if the holder has not noticed the loss yet. So do the writes that
-   * `code` awaits on the store itself, unless they pass `lock: []`.
+   * `code` awaits on the store itself, unless they have their own `lock` option, such as
+   * `lock: []`.
    *
    * `timeoutMs` does not limit how long `code` runs. Writes that `code` has started through
    * `locked` finish before the lock is released.

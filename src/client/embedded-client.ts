@@ -116,6 +116,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#machines = new MachineClients({
       client: this,
       core,
+      outside: this.common.outside,
       methodOptions: this.common.options,
       batchOptions: this.#batchOptions,
       wallClock: this.#wallClock,

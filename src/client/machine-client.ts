@@ -4,6 +4,7 @@
  * store. These calls travel in the same batches as ordinary writes and reads.
  */
 
+import type { WriteGate } from '../api/activity.js';
 import { isOnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
@@ -21,14 +22,17 @@ import type { ClientCore } from './core.js';
 import { idempotentCommand } from './writes/idempotent-command.js';
 
 /**
- * The functions that a `MachineClient` needs from the store client that owns it. `writeOptions` and
+ * What a `MachineClient` needs from the store client that owns it. `writeOptions` and
  * `readOptions` throw if that client is closed.
  */
 interface Caller {
+  readonly outside: WriteGate;
   readonly check: (options: WriteOptions) => WriteCall;
   readonly writeOptions: (call: CommitCall | undefined) => BatchOptions;
   readonly readOptions: (options: ReadOptions | undefined) => BatchOptions;
 }
+
+const transactionAdvice = "submit() has no 'tx' option. Keep the data in the store's keys";
 
 /**
  * Creates the client of one state machine. `submit` and `query` are deliberately not `async`: they
@@ -37,6 +41,7 @@ interface Caller {
  */
 export function machineClient(name: string, core: ClientCore, caller: Caller): MachineClient {
   const { writes, reads, engine } = core;
+  const { outside } = caller;
   const limits = [engine.valueBytesMax];
   const send = (command: Value, call?: CommitCall): Promise<SubmitResult> =>
     writes.add(caller.writeOptions(call), op.command, name, encodable(command), limits);
@@ -50,23 +55,32 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
           'command instead, and check it in the state machine.',
       );
     }
-    if (!isOnceKey(once)) return send(command, { timeoutMs, signal, node, once });
+    if (!isOnceKey(once)) {
+      const call = { timeoutMs, signal, node, once };
+      if (outside.isIdle) return send(command, call);
+      // The call may be held back briefly, and the caller could modify the command meanwhile.
+      const copy = new EncodedValue(codecs.balsa.encode(command, engine.valueBytesMax));
+      return outside.featureWrite(transactionAdvice, () => send(copy, call));
+    }
     const call = { timeoutMs, signal, node };
     // This is how long the nodes remember the idempotency key (`once`). 0 selects their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
     const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
     const use = new IdempotentCall({ ...once, ttlMs }, { method: 'submit', command: bytes });
     const commit = idempotentCommand(core, name, new EncodedValue(bytes), use);
-    return use.after(
-      writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),
-      submitResultOf,
+    return outside.featureWrite(transactionAdvice, () =>
+      use.after(
+        writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),
+        submitResultOf,
+      ),
     );
   }
 
   return {
     submit: (command, options) => {
       try {
-        return options === undefined ? send(command) : sendWithOptions(command, options);
+        if (options !== undefined) return sendWithOptions(command, options);
+        return outside.isIdle ? send(command) : sendWithOptions(command, {});
       } catch (error) {
         return rejectSoon(error);
       }

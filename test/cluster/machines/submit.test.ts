@@ -34,6 +34,37 @@ test('keyed commands keep their order, and each state machine has its own keys',
   t.is(await cluster.count(onceRange), 4);
 });
 
+for (const options of [undefined, { timeoutMs: 60_000 }, { once: 'key' }]) {
+  const call = `submit(command, ${JSON.stringify(options)})`;
+
+  test(`${call} is rejected if a transaction’s callback awaits it`, async (t) => {
+    await using cluster = await open();
+
+    const error = await t.throwsAsync(
+      cluster.transaction(async (tx) => {
+        await tx.get('key');
+        await cluster.submit(0, options);
+      }),
+    );
+
+    t.like(error, { code: 'RAFT_INVALID_OPTION' });
+    t.regex(error.message, /not part of the transaction.*submit\(\)/);
+    t.is(await cluster.query(), 0);
+  });
+
+  test(`${call} is applied in order if a transaction’s callback only starts it`, async (t) => {
+    await using cluster = await open();
+    let submits = [];
+
+    await cluster.transaction(async (tx) => {
+      await tx.get('key');
+      submits = [cluster.submit(0, options), cluster.submit(0)];
+    });
+
+    t.deepEqual((await Promise.all(submits)).map(numberOf), [1, 2]);
+  });
+}
+
 test('reusing a key for a different command is rejected, unless their fingerprints match', async (t) => {
   await using cluster = await open();
   const once = { key: 'described', fingerprint: 'order' };
