@@ -23,6 +23,9 @@ export interface OrderOptions {
   readonly announce?: boolean;
 }
 
+/** `OperatorFaults` starts slow motion itself, because it needs the handle that ends it. */
+export type AppliedOrder = Exclude<OperatorOrder, { readonly kind: 'pace' }>;
+
 interface ApplyOptions extends OrderOptions {
   /** Ends the wait for a leadership transfer. */
   readonly signal: AbortSignal;
@@ -34,7 +37,7 @@ interface ApplyOptions extends OrderOptions {
  */
 export async function applyFault(
   parts: LeaderWaitParts,
-  order: OperatorOrder,
+  order: AppliedOrder,
   options: ApplyOptions,
 ): Promise<Fault | undefined> {
   const { networkFaults } = parts.assembly;
@@ -48,9 +51,6 @@ export async function applyFault(
       return networkFaults.link(order.options);
     case 'heal':
       networkFaults.heal();
-      return undefined;
-    case 'pace':
-      networkFaults.slowMotion({ hopMs: order.hopMs });
       return undefined;
     default:
       await applyToNode(parts, order, options);

@@ -12,7 +12,12 @@ import type { ClusterEvent } from '../../status/event.js';
 import type { NodeStatus } from '../../status/status.js';
 import type { LeaderWaitParts } from '../faults/leader-wait.js';
 import type { Fault } from '../faults/network-faults.js';
-import { applyFault, type OperatorOrder, type OrderOptions } from './apply-fault.js';
+import {
+  type AppliedOrder,
+  applyFault,
+  type OperatorOrder,
+  type OrderOptions,
+} from './apply-fault.js';
 
 export class OperatorFaults {
   readonly #parts: LeaderWaitParts;
@@ -25,8 +30,8 @@ export class OperatorFaults {
   /** The injected disk faults as JSON, to recognize whether somebody has replaced them. */
   readonly #disks = new Map<NodeId, string>();
   #faults: Fault[] = [];
-  /** The slow-motion delay per message that this operator has set, or 0 for none. */
-  #hopMs = 0;
+  /** Ends this operator's slow motion, unless somebody has replaced it. */
+  #slowMotion: Disposable | undefined;
   #listener: Disposable | undefined;
 
   constructor(parts: LeaderWaitParts) {
@@ -65,17 +70,23 @@ export class OperatorFaults {
 
   async #applyAndRemember(order: OperatorOrder, options: OrderOptions): Promise<Fault | undefined> {
     if (order.kind === 'restart') return await this.#restart(order.node);
+    if (order.kind === 'pace') return this.#slowDown(order.hopMs);
     const before = 'node' in order ? this.#statusOf(order.node) : undefined;
     // Record a pause before applying it, because the call may not return until the node is resumed.
     if (order.kind === 'pause' && before?.state !== 'paused') this.#paused.add(order.node);
     if (order.kind === 'resume') this.#paused.delete(order.node);
     const fault = await this.#apply(order, options);
     if (fault !== undefined) this.#faults = [...this.#activeFaults(), fault];
-    if (order.kind === 'pace') this.#hopMs = order.hopMs;
     const after = before && this.#statusOf(before.id);
     if (order.kind === 'disk' && after) this.#disks.set(after.id, JSON.stringify(after.diskFaults));
     if (order.kind === 'crash' && before?.state !== 'down') this.#crashed.add(order.node);
     return fault;
+  }
+
+  #slowDown(hopMs: number): undefined {
+    const { assembly } = this.#parts;
+    assembly.assertOpen();
+    this.#slowMotion = assembly.networkFaults.slowMotion({ hopMs });
   }
 
   /**
@@ -101,12 +112,9 @@ export class OperatorFaults {
 
   /** Ends this operator's slow motion, network faults and pauses. */
   async #unblock(): Promise<void> {
-    const isSlow = this.#hopMs > 0 && this.#parts.assembly.networkFaults.hopMs === this.#hopMs;
+    this.#slowMotion?.[Symbol.dispose]();
     for (const fault of this.#activeFaults()) fault.release();
-    const healing = [
-      ...(isSlow ? [this.#apply({ kind: 'pace', hopMs: 0 })] : []),
-      ...[...this.#paused].map((node) => this.#apply({ kind: 'resume', node })),
-    ];
+    const healing = [...this.#paused].map((node) => this.#apply({ kind: 'resume', node }));
     this.#paused.clear();
     await allSettled(healing);
   }
@@ -138,7 +146,7 @@ export class OperatorFaults {
     }
   };
 
-  async #apply(order: OperatorOrder, options: OrderOptions = {}): Promise<Fault | undefined> {
+  async #apply(order: AppliedOrder, options: OrderOptions = {}): Promise<Fault | undefined> {
     return await applyFault(this.#parts, order, { ...options, signal: this.#ending.signal });
   }
 

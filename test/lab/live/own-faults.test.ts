@@ -57,13 +57,13 @@ for (const kind of kinds) {
     await cluster.crash(one, { restart: false });
     await cluster.disk(other, { stallChance: 0.5, stallMs: 1 });
     await cluster.pause(other);
-    cluster.slowMotion({ hopMs: 2 });
+    cluster.slowMotion({ hopMs: 1 });
 
     await controls.undo();
 
     t.is(statusOf(one).state, 'down');
     t.like(statusOf(other), { state: 'paused', diskFaults: { stallChance: 0.5 } });
-    t.is(cluster.hopMs, 2);
+    t.is(cluster.hopMs, 1);
   });
 
   test(`the ${kind} dashboard undoes faults that are still being injected, and can do so repeatedly`, async (t) => {
