@@ -12,12 +12,17 @@ import type { Inheritance } from './preloads.js';
 const trialMark = 'a trial import of balsa';
 
 /** Whether the current thread is one of these trial threads. */
-export const isTrial: boolean = workerData === trialMark;
+export const isTrial: boolean = workerData?.mark === trialMark;
 
 interface Trial {
   readonly inheritance: Inheritance;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /**
+   * Available to the code as `input`. Large data must not be part of the code, because with source
+   * maps enabled, the time to format a stack trace grows with the code's size.
+   */
+  readonly input?: Uint8Array;
 }
 
 /**
@@ -41,11 +46,12 @@ export async function canImport(
  * Rejects if it throws, exits, times out or is aborted. The thread is always terminated afterwards.
  */
 export async function runTrial(body: string, trial: Trial): Promise<unknown> {
-  const { inheritance, timeoutMs, signal } = trial;
-  const source = `const result = await (async () => {${body}})();
-    (await import('node:worker_threads')).parentPort.postMessage(['${trialMark}', result]);`;
+  const { inheritance, timeoutMs, signal, input } = trial;
+  const source = `import { parentPort, workerData } from 'node:worker_threads';
+    const result = await (async (input) => {${body}})(workerData.input);
+    parentPort.postMessage(['${trialMark}', result]);`;
   const entry = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
-  const thread = newThread(entry, { ...inheritance, workerData: trialMark });
+  const thread = newThread(entry, { ...inheritance, workerData: { mark: trialMark, input } });
   const late = (): Error =>
     new Error(`Loading the module in a worker thread took longer than ${timeoutMs} ms.`);
   using deadline = new CallDeadline({ clock: systemClock, signals: [signal], timeoutMs, late });

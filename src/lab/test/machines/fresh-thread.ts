@@ -20,14 +20,18 @@ const timeoutMs = 30_000;
 
 /**
  * Settings for the runs with a shifted `context.nowMs`. `stepMs` is chosen so that the runs cover
- * every hour of the day and every weekday within a year. The last three fields limit the total
- * commands, bytes of results and snapshots, and real time of all runs. The time limit is generous,
- * because a busy computer that reaches it checks fewer dates, and can miss a bug.
+ * every hour of the day and every weekday within a year. Once all runs together have applied
+ * `commands`, the remaining runs apply only the first `shortRun` commands.
+ *
+ * The last two fields limit the bytes of results and snapshots, and the real time of all runs. The
+ * time limit is generous, because a busy computer that reaches it checks fewer dates, and can miss
+ * a bug.
  */
 const moved = {
   runs: 24,
   stepMs: 15 * dayMs + 7 * 3_600_000,
   commands: 4_096,
+  shortRun: 128,
   bytes: 2 ** 23,
   ms: 10_000,
 } as const;
@@ -94,7 +98,7 @@ export interface Seen {
 const program = String.raw`
   //# sourceURL=node:balsa/machine-check
   const { serialize, deserialize } = await import('node:v8');
-  const read = () => deserialize(Buffer.from(input, 'base64'));
+  const read = () => deserialize(Buffer.from(input));
   const { url, seed, inputs, usesMax, snapshotsAt, loaders, moved, commands } = read();
   const realNow = Date.now;
   const lastMs = commands.at(-1).nowMs;
@@ -107,12 +111,17 @@ const program = String.raw`
     if (!inputs.includes(input)) return false;
     if (usesMax === undefined && caller !== undefined) return true;
     Error.stackTraceLimit = 100;
-    const stack = String(new Error().stack);
+    // Applying source maps to every trace would take milliseconds each.
+    const { prepareStackTrace } = Error;
+    Error.prepareStackTrace = (_, calls) => calls.map((call) => '\n    at ' + call).join('');
+    const stack = new Error().stack;
+    Error.prepareStackTrace = prepareStackTrace;
     // A module loader may use the clock to expire its cache on disk.
     const [frame = ''] = /(?<=\n) +at (?!.*node:).*:\d+/.exec(stack.replaceAll('\\', '/')) ?? [];
     if (loaders.some((name) => frame.includes('/node_modules/' + name + '/'))) return false;
     const key = input + caller + stack.replace(/\n.*node:.*/g, '');
-    if (uses.size < (usesMax ?? Infinity) && !uses.has(key)) uses.set(key, { input, caller, stack });
+    if (uses.size < (usesMax ?? Infinity) && !uses.has(key))
+      uses.set(key, { input, caller, stack: String(new Error().stack) });
     return uses.has(key);
   };
   ${inputsProgram}
@@ -152,19 +161,21 @@ const program = String.raw`
     clockMs = lastMs + movedMs;
     const machine = create();
     const snapshots = [];
-    const results = read().commands.map(({ value, index, nowMs, version, draws }, at) => {
+    const isShort = movedMs !== 0 && runs.length * commands.length > moved.commands;
+    const replayed = read().commands.slice(0, isShort ? moved.shortRun : Infinity);
+    const results = replayed.map(({ value, index, nowMs, version, draws }, at) => {
       const further = sequence();
       const context = { nowMs: nowMs + movedMs, version };
       Object.defineProperty(context, 'random', { value: () => draws.shift() ?? further() });
       const result = call('apply', () => encode(machine.apply(value, index, context)));
       const isWanted = runs.length === 0 && bytes < moved.bytes && snapshotsAt.includes(at);
-      if (isWanted || at === commands.length - 1) snapshots[at] = snapshotOf(machine);
+      if (isWanted || at === replayed.length - 1) snapshots[at] = snapshotOf(machine);
       return result;
     });
     if (movedMs === 0) return runs.push({ movedMs, results, snapshots, answers: ask(machine) });
     const other = create();
     const restored = call('restore', () => {
-      other.restore(Buffer.from(snapshots.at(-1)), commands.at(-1).version || undefined);
+      other.restore(Buffer.from(snapshots.at(-1)), replayed.at(-1).version || undefined);
       return snapshotOf(other);
     });
     return runs.push({ movedMs, results, snapshots, answers: [], restored });
@@ -183,8 +194,7 @@ const program = String.raw`
     run(0);
     for (let step = 1; step <= moved.runs; step += 1) {
       run(step * moved.stepMs);
-      const isLarge = runs.length * commands.length > moved.commands || bytes > moved.bytes;
-      if (isLarge || realNow() - startMs > moved.ms) break;
+      if (bytes > moved.bytes || realNow() - startMs > moved.ms) break;
     }
   } catch (error) {
     failure = messageOf(error);
@@ -202,6 +212,5 @@ export async function observe(plan: ThreadPlan, variation: Variation): Promise<S
     })),
     queries: queries.map(decode),
   });
-  const body = `const input = '${input.toString('base64')}';${program}`;
-  return (await runTrial(body, { inheritance, timeoutMs, signal })) as Seen;
+  return (await runTrial(program, { inheritance, timeoutMs, signal, input })) as Seen;
 }

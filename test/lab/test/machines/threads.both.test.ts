@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { simulate } from '../../../../src/lab/test/index.js';
 import { directoryOf } from '../../../support/directory.js';
-import { sized, test, times } from '../../../support/soak.js';
+import { sized, soak, test, times } from '../../../support/soak.js';
 import { failureOf } from '../programs.js';
 
 /** The top-level code of a module, and the expression that `apply` stores. */
@@ -169,6 +169,17 @@ test('a time zone bug that shows only in December is detected even if the thread
   const source = moduleOf([top, '(stall(), date.getUTCMonth() === 11 && date.getHours())']);
 
   const { message } = await failureOf(optionsOf(t, { 'm.mjs': source }), enter);
+
+  t.regex(message, /apply\(\) depends on the local time zone/);
+});
+
+soak('a time zone bug that shows only in December is detected among 1,000 commands', async (t) => {
+  const source = moduleOf(['', 'date.getUTCMonth() === 11 && date.getHours()']);
+  const options = { ...optionsOf(t, { 'm.mjs': source }), faults: 'none' };
+
+  const { message } = await failureOf(options, async ({ cluster }) => {
+    await Promise.all(Array.from({ length: 1_000 }, () => cluster.submit('Ida')));
+  });
 
   t.regex(message, /apply\(\) depends on the local time zone/);
 });
