@@ -50,8 +50,9 @@ const manyCalls = excerptOf(throughput, {
   method:
     'One thread keeps 64 or 1,024 calls in flight. On disk, a majority syncs each write ' +
     'before it is acknowledged. `ratio` is the throughput divided by that of the same ' +
-    'store without consensus. The gets share that thread and run in time slices. Most return ' +
-    'quickly, and the p99 shows those that wait for a later slice.',
+    'store without consensus. The gets share that thread, so their latency includes the time ' +
+    'that they wait for one another. Each returns a new `Uint8Array`, which ' +
+    '[costs more than a string or a `Buffer`](edge-cases/store.md#how-each-type-is-stored).',
   examples: Object.fromEntries(
     Object.entries(loads).map(([label, words]) => [label, `${words} --seconds 3`]),
   ),
