@@ -231,15 +231,15 @@ export const everyday: readonly Mutant[] = [
     id: 'expiry-published-in-pieces',
     pitfall: 57,
     title:
-      'keys with the same expiry time disappear one by one for readers of shared ' +
+      'the keys of an ended lease disappear one by one for readers of shared ' +
       'memory, instead of atomically',
     seen: 'any store that expires a few keys per cycle',
     scenario: running('sweeps'),
     edits: [
       {
         file: 'state-machine/expiry.js',
-        find: 'records.delete(records.leased.firstFrom(firstDeadlineId));',
-        replace: 'records.delete(records.leased.firstFrom(firstDeadlineId)); records.publish();',
+        find: 'records.delete(key);',
+        replace: 'records.delete(key); records.publish();',
       },
     ],
   },
