@@ -22,7 +22,12 @@ const grownToFive: Scenario = {
     campaign(1_050, 'n4'),
     { at: 1_500, until: 2_000, fault: { kind: 'link', options: lateCommits } },
   ],
-  operations: [{ process: 1, at: 1_600, op: 'set', key: 'x', value: 1, node: 'n4' }, ...reads],
+  operations: [
+    // The first write to a store advances its revision early, which would warn the reader.
+    { process: 1, at: 300, op: 'set', key: 'x', value: 0 },
+    { process: 1, at: 1_600, op: 'set', key: 'x', value: 1, node: 'n4' },
+    ...reads,
+  ],
 };
 
 const reconfiguration = 'raft/membership/reconfiguration.js';

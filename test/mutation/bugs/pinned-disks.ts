@@ -51,13 +51,15 @@ export const rotInTheMiddle: Scenario = {
   safetyMs: 2_500,
 };
 
-/** Some writes trigger a snapshot, and the power fails before the next sync. */
+/** Some writes trigger a snapshot, and the power fails at a different disk operation each time. */
 export const powerAfterSnapshot: Scenario = {
   ...base,
+  seed: 2,
   options: { ...base.options, checkpointBytes: 2 ** 12, disk: { segmentBytes: 2 ** 13 } },
   faults: Array.from({ length: 60 }, (_, round): PlannedFault => {
-    const at = 1_000 * (round + 1);
-    return { at, until: at + 40, fault: { kind: 'power-loss', nodes: 'all', changes: 0 } };
+    const at = 690 + 1_000 * round;
+    const changes = 1 + (round % 13);
+    return { at, until: at + 350, fault: { kind: 'power-loss', nodes: 'all', changes } };
   }),
   operations: writes({ at: 700, count: 60, everyMs: 1_000, bytes: 1_000 }),
   safetyMs: 61_000,
