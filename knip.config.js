@@ -7,7 +7,7 @@ export default {
     'workers/*.ts',
     'benchmarks/*.ts',
     'web/*/page.ts',
-    'build/reference/write.ts',
+    'build/grpc/*.js',
     'examples/**/*.ts',
     'test/**/*.test.ts',
     'test/**/fixtures/*.ts',
@@ -24,8 +24,15 @@ export default {
     'examples/**/*.ts',
     'test/**/*.ts',
     'build/*.js',
+    'build/grpc/*.js',
     'build/reference/**/*.ts',
   ],
-  ignoreBinaries: ['wine', 'etcd', 'mkfifo', 'prlimit', 'redis-server', 'script', 'unshare'],
+  ignoreBinaries: ['wine', 'etcd', 'prlimit', 'redis-server', 'script', 'unshare'],
+  // The alias resolves only in an installed package, and the paths only from dist/.
+  ignoreUnresolved: [
+    '#grpc-by-version',
+    '../../../../build/entries.js',
+    '../../../test/runner/parts.js',
+  ],
   ignoreExportsUsedInFile: true,
 };

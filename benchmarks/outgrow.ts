@@ -200,7 +200,7 @@ async function measureWindow(
   const endMs = beganMs + 1_000 * seconds;
   let writes = 0;
   const caller = async (): Promise<void> => {
-    for (let nowMs = beganMs; nowMs < endMs; ) {
+    for (let nowMs = beganMs; nowMs < endMs;) {
       signal.throwIfAborted();
       await put();
       const respondedMs = systemClock.nowMs();

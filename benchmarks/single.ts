@@ -117,7 +117,7 @@ async function timeWrites(
 ): Promise<LatencyMicros> {
   const latencies = emptyLatencies();
   const countFromMs = systemClock.nowMs() + 1_000 * seconds;
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     signal.throwIfAborted();
     const beganMs = systemClock.nowMs();
     await write();

@@ -152,7 +152,7 @@ async function timeReads(seconds: number, read: (key: string) => unknown): Promi
   const names = Array.from({ length: readKeys }, (_, at) => `key${at}`);
   const times: number[] = [];
   const endMs = systemClock.nowMs() + 1_000 * seconds;
-  for (let beganMs = systemClock.nowMs(); beganMs < endMs; ) {
+  for (let beganMs = systemClock.nowMs(); beganMs < endMs;) {
     for (const name of names) {
       const value = read(name);
       if (value instanceof Promise) await value;
@@ -277,7 +277,7 @@ async function watches(cluster: Cluster, { seconds, context }: Size): Promise<Fi
     };
     for (let left = Math.min(warmUpChanges, 2_500 * seconds); left > 0; left -= 1) await change();
     const times: number[] = [];
-    for (const endMs = systemClock.nowMs() + 1_000 * seconds; systemClock.nowMs() < endMs; ) {
+    for (const endMs = systemClock.nowMs() + 1_000 * seconds; systemClock.nowMs() < endMs;) {
       times.push(await change());
     }
     const { median } = spreadOf(times);

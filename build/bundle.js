@@ -11,7 +11,9 @@ import { noticeComment, packagesIn } from './notices.js';
 export const common = {
   bundle: true,
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
+  // The bundlers and test runners of users parse this code, and many don't know `using` yet.
+  supported: { using: false },
   format: 'esm',
   logLevel: 'warning',
 };

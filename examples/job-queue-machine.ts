@@ -14,8 +14,7 @@ export type Command =
 
 /** What `query` takes: how many jobs wait, or which jobs a worker has taken. */
 export type Question =
-  | { readonly kind: 'waiting' }
-  | { readonly kind: 'taken'; readonly worker: string };
+  { readonly kind: 'waiting' } | { readonly kind: 'taken'; readonly worker: string };
 
 interface State {
   readonly waiting: string[];

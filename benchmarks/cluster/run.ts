@@ -253,7 +253,7 @@ async function assertNoLostWrites(
 /** Transfers leadership to a node, and tries again if a slow or lossy link defeats the transfer. */
 async function makeLeader(testbed: Testbed, to: string, timeoutMs: number): Promise<void> {
   const { cluster, clock, signal } = testbed;
-  for (const endMs = clock.nowMs() + timeoutMs; ; ) {
+  for (const endMs = clock.nowMs() + timeoutMs; ;) {
     try {
       return await cluster.transferLeadership(to, { signal, timeoutMs });
     } catch (error) {

@@ -178,7 +178,7 @@ export function countersInRedis(connect: () => WatchingRedis): CounterStore {
     create: (keys) => Promise.all(keys.map((key) => plain.set(key, 0))),
     addOne: async (key) => {
       const redis = idle.pop() ?? (await new Promise<WatchingRedis>((take) => waiting.push(take)));
-      for (let replies: unknown[] | null = null; replies === null; ) {
+      for (let replies: unknown[] | null = null; replies === null;) {
         // Commands on one connection run in order, so these two can share a round trip.
         const [, value] = await Promise.all([redis.watch(key), redis.get(key)]);
         const write = redis.multi().set(key, Number(value) + 1);

@@ -169,7 +169,7 @@ export abstract class StoreMethods implements Store {
     const own = keyBytes(key, this.common);
     this.common.outside.readKey(key);
     const left = remainderOf(call, this.common.clock);
-    for (let entry = await this.#entryWithoutValue(own, call); entry !== undefined; ) {
+    for (let entry = await this.#entryWithoutValue(own, call); entry !== undefined;) {
       const { leaseId } = entry;
       if (leaseId === undefined) return Number.POSITIVE_INFINITY;
       const leftMs = await this.timeLeft(leaseId, left());

@@ -357,7 +357,7 @@ export class TransactionRun implements Transaction {
     const readPage: ReadPage = (query, call) =>
       this.work.read(this.reader.readPage({ ...query, isRaw: true }, call));
     const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
-    for (let agrees = false; !agrees; ) {
+    for (let agrees = false; !agrees;) {
       this.#checkOpen();
       const call = { ...this.#call, ...order, revision: this.reader.revision };
       const pages = pagesOf({ readPage, bounds: this.#engine.bounds }, span, call, what);

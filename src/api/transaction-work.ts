@@ -124,7 +124,7 @@ export class PendingWork {
    */
   async settle(): Promise<void> {
     this.#isSettling = true;
-    for (let seen = -1; seen !== this.calls || this.#pending > 0; ) {
+    for (let seen = -1; seen !== this.calls || this.#pending > 0;) {
       if (this.#pending > 0) await new Promise<void>((resolve) => (this.#wake = resolve));
       seen = this.calls;
       await this.#delays.quietPeriod.wait();

@@ -161,7 +161,7 @@ class TransactionLoop<T> implements RunOwner {
   async #untilCommitted(): Promise<T> {
     const { outside, info } = this.engine;
     const { nesting } = outside;
-    for (let known = noHints; ; ) {
+    for (let known = noHints; ;) {
       const run = this.#begin(known);
       const runner = nesting.take({ kind: 'transaction', client: info.client, run });
       let result: unknown;

@@ -105,5 +105,5 @@ export async function runHostProcess(): Promise<void> {
   } catch (error) {
     await respond(packError(error));
   }
-  if (process.connected) process.disconnect();
+  if (process.connected) process.disconnect?.();
 }

@@ -57,7 +57,7 @@ export async function exportRunning(
     throw new RaftError('RAFT_NO_QUORUM', message);
   }
   const endMs = systemClock.nowMs() + limit.timeoutMs;
-  for (let sourceFailures = 0; ; ) {
+  for (let sourceFailures = 0; ;) {
     const source = sourceAmong(await callGateway(operator, ['nodes'], limit), minIndex ?? Infinity);
     if (minIndex === undefined) rejectIfNewerBackup(target.file, source.lastApplied);
     try {

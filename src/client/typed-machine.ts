@@ -63,10 +63,7 @@ type AsyncMethods<Made, Method = 'apply' | 'query' | 'restore'> = Method extends
  * stay unresolved when the result is a type parameter, so generic code would not compile.
  */
 type AnyResult<Callback> =
-  | { then(callback: Callback): unknown }
-  | NonNullable<unknown>
-  | null
-  | undefined;
+  { then(callback: Callback): unknown } | NonNullable<unknown> | null | undefined;
 
 /** The argument type and the result type of one signature. */
 type Call = [unknown, unknown];

@@ -39,7 +39,7 @@ export async function waitForReplay(
   const isDone = ({ role, lastApplied }: Progress, at: number): boolean =>
     role === 'leader' && lastApplied >= (first[at]?.lastLogIndex ?? 0);
   let applied = 0;
-  for (let stalledMs = 0; stalledMs < stallMsMax; ) {
+  for (let stalledMs = 0; stalledMs < stallMsMax;) {
     const nodes = readProgress();
     if (nodes.some(isDone) || canServe?.() === false) return;
     const sum = nodes.reduce((total, { lastApplied }) => total + lastApplied, 0);

@@ -16,13 +16,11 @@ import type { Option } from '../base/options/options.js';
  * function throws, the error becomes an uncaught exception and the message does not match.
  */
 export type ContentPredicate =
-  | ((content: unknown) => boolean)
-  | Readonly<Record<string, string | number | boolean>>;
+  ((content: unknown) => boolean) | Readonly<Record<string, string | number | boolean>>;
 
 /** A validated `ContentPredicate`: the function itself, or the required fields as a list. */
 export type ContentTest =
-  | ((content: unknown) => boolean)
-  | readonly [name: string, value: unknown][];
+  ((content: unknown) => boolean) | readonly [name: string, value: unknown][];
 
 export const contentOption: Option<ContentTest> = {
   expected: 'an object with the field values to match, or a predicate function',

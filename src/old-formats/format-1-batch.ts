@@ -58,7 +58,7 @@ const headerBytes = 40;
  */
 export function batchesOf(payload: Buffer): Format1Batch[] | undefined {
   const batches: Format1Batch[] = [];
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const bytesLeft = payload.length - at;
     const byteLength = bytesLeft < headerBytes ? 0 : payload.readUInt32LE(at);
     if (byteLength < headerBytes || byteLength > bytesLeft) return undefined;

@@ -25,7 +25,7 @@ function utf8({ buffer, byteOffset, length }: Uint8Array): string {
 
 function textOfForeign(bytes: Uint8Array): string {
   let text = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = [1, 2, 3, 4].find((count) => isCharacter(bytes.subarray(at, at + count)));
     text += length
       ? utf8(bytes.subarray(at, at + length))

@@ -116,7 +116,7 @@ export class WriteHold {
   /** Updates the estimated commit time from the entries that this iteration found committed. */
   #measureCommits(nowMs: number): void {
     const { commitIndex } = this.#parts.raft;
-    for (let [oldest] = this.#uncommitted; oldest && oldest.index <= commitIndex; ) {
+    for (let [oldest] = this.#uncommitted; oldest && oldest.index <= commitIndex;) {
       this.#commitMs = this.#nextEstimate(oldest.sentMs, nowMs);
       this.#uncommitted.shift();
       [oldest] = this.#uncommitted;

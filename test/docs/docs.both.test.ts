@@ -39,7 +39,7 @@ process.stdout.write(JSON.stringify(printed), () => process.exit());
 /** The packages that the adapter examples import. */
 const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv', 'socket.io'];
 
-const toJavaScript = { loader: 'ts', target: 'node20.19' } as const;
+const toJavaScript = { loader: 'ts', target: 'node26' } as const;
 const timeout = hangMs;
 /** Without `STORE_URL`, no example finds an etcd. */
 const env = { TMPDIR: process.env['TMPDIR'] };

@@ -62,7 +62,7 @@ withEtcd(
     };
 
     const values = [];
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const result = await take(store, 37);
       values.push(...result.moved.map(({ value }) => value));
       hasMore = result.hasMore;

@@ -44,7 +44,7 @@ async function readBackwards(given: readonly string[], limit: number) {
   };
   const reader = new ReverseReader(connection as unknown as Connection);
   const read: string[] = [];
-  for (let rangeEnd: Uint8Array | undefined = Buffer.alloc(20, 0xff); rangeEnd; ) {
+  for (let rangeEnd: Uint8Array | undefined = Buffer.alloc(20, 0xff); rangeEnd;) {
     const { kvs, more } = await reader.read({ key: Buffer.of(0), rangeEnd, limit }, call, limit);
     read.push(...kvs.map(({ key }) => text(key)));
     rangeEnd = more ? kvs.at(-1)?.key : undefined;

@@ -114,7 +114,7 @@ export async function runProgram(
   using _ = program.storesStacks && !clients.isRealTime ? withoutStacks() : undefined;
   for (const name of names) await clients.perform(name, { method: 'has', args: ['begins'] });
   await program.begin();
-  for (let isGoingOn = true; isGoingOn && history.rounds.length < rounds; ) {
+  for (let isGoingOn = true; isGoingOn && history.rounds.length < rounds;) {
     await playRound(run, program, history.rounds.length - faultRound);
     await awaitProgress(run, program);
     checkFailures(run, program);

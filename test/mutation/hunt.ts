@@ -49,7 +49,7 @@ export async function hunt(pool: Piscina, mutant: Mutant, wanted: number): Promi
   const filename = seedsFileOf(mutant, copy.root);
   let simulatedMs = 0;
   let seeds = 0;
-  for (let firstSeed = 1; firstSeed <= seedsMax; ) {
+  for (let firstSeed = 1; firstSeed <= seedsMax;) {
     // Most bugs are found by the first seeds. Later batches are larger, to reduce overhead.
     const count = Math.min(seedsMax - firstSeed + 1, firstSeed < 16 ? 4 : 32);
     const task: SeedsTask = { firstSeed, count, ...kindOf(mutant) };

@@ -19,7 +19,7 @@ import {
   SymbolFlags,
   type Type,
   type Symbol as TypeSymbol,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import { entryFiles } from '../../build/reference/types/library.js';
 import { docBefore } from '../../build/reference/types/syntax.js';
 
@@ -32,7 +32,7 @@ export async function libraryNames(root: string, listed: readonly string[]): Pro
   const names = Object.keys(exports).map((entry) => `entry balsa${entry.slice(1)}`);
   const api = new API({ cwd: root });
   try {
-    const snapshot = api.updateSnapshot({ openProjects: [join(root, 'tsconfig.json')] });
+    const snapshot = api.createSnapshot({ openProjects: [join(root, 'tsconfig.json')] });
     const [{ program, checker }] = snapshot.getProjects() as [Project];
     const roots: (readonly [path: string, type: Type])[] = [];
     for (const [entry, file] of Object.entries(entryFiles)) {

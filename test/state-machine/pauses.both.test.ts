@@ -101,7 +101,7 @@ test('the memory of deleted keys is freed a little in each iteration', (t) => {
   applySlowly(machine, [2, 1, stepsMax], [{ commands: [compact] }], () => machine.tidy());
 
   t.true(history.end - history.first > count);
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const { first } = history;
     machine.budget.left = stepsMax;
     hasMore = machine.tidy();

@@ -207,7 +207,7 @@ test('100 conditional writes that are retried over a lossy link are each applied
     const expected = version === 1 ? undefined : version - 1;
     const put: Command = { kind: 'cas', key: 'k', expected, value: version };
     const write: Batch = { clientId: 1, firstSerial: version, commands: [put] };
-    for (let isKnown = false; !isKnown; ) {
+    for (let isKnown = false; !isKnown;) {
       if (isLost()) continue;
       const [answer] = apply(machine, ++index, write);
       t.is(answer?.outcome, 'ok');

@@ -150,7 +150,7 @@ function placeLinearizationPoints(order: readonly Bar[], end: number): void {
     return position;
   });
   let value = 'absent';
-  for (let first = 0; first < order.length; ) {
+  for (let first = 0; first < order.length;) {
     const begin = positions[first] ?? 0;
     let after = first + 1;
     while (positions[after] === begin) after += 1;

@@ -19,7 +19,7 @@ export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
     find: () => T | false | undefined,
     timeoutMs = requestTimeoutMs,
   ): Promise<T> {
-    for (const endMs = clock.nowMs() + timeoutMs; clock.nowMs() < endMs; ) {
+    for (const endMs = clock.nowMs() + timeoutMs; clock.nowMs() < endMs;) {
       const found = find();
       if (found) return found;
       await sleep(clock, tickMs);

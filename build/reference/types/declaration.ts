@@ -15,8 +15,8 @@ import {
   type Node,
   type TypeNode,
   type UnionTypeNode,
-} from 'typescript/unstable/ast';
-import type { Type, Symbol as TypeSymbol } from 'typescript/unstable/sync';
+} from 'typescript/ast';
+import type { Type, Symbol as TypeSymbol } from 'typescript/sync';
 import { type Compiler, isPublic, propertyOf, signatureOf } from './members.js';
 import type { Declaration, Member, TypeName, Variant } from './model.js';
 import { messageVariants } from './raft-messages.js';

@@ -2,14 +2,14 @@
 import { createRequire } from 'node:module';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Node, SourceFile } from 'typescript/unstable/ast';
+import type { Node, SourceFile } from 'typescript/ast';
 import {
   API,
   type Checker,
   type Project,
   SymbolFlags,
   type Symbol as TypeSymbol,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import { declarationOf, isOwn } from './declaration.js';
 import type { Declaration, Entry, Library, TypeName } from './model.js';
 import { docOfFile, typeParametersOf } from './syntax.js';
@@ -32,7 +32,7 @@ export async function readLibrary(root: string): Promise<Library> {
   try {
     // A project of the entries alone: the compiler need not read the tests and the commands.
     const project = join(root, 'build/reference/types/entries.json');
-    const snapshot = api.updateSnapshot({ openProjects: [project] });
+    const snapshot = api.createSnapshot({ openProjects: [project] });
     const [{ program, checker }] = snapshot.getProjects() as [Project];
     const symbols = new Symbols(root, checker);
     const entries = new Map<string, Entry>();

@@ -5,14 +5,14 @@ import {
   isTypeLiteralNode,
   type Node,
   SyntaxKind,
-} from 'typescript/unstable/ast';
+} from 'typescript/ast';
 import {
   type Checker,
   ModifierFlags,
   SignatureKind,
   SymbolFlags,
   type Symbol as TypeSymbol,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import type { Member, Signature } from './model.js';
 import {
   docBefore,

@@ -2,8 +2,8 @@
  * The variants of Raft's `Message`. The compiler computes them from the table `messageFields`,
  * which is also where their docstrings are.
  */
-import { isPropertyAssignment, isVariableDeclaration, type Node } from 'typescript/unstable/ast';
-import { type Checker, SymbolFlags, type Type, type UnionType } from 'typescript/unstable/sync';
+import { isPropertyAssignment, isVariableDeclaration, type Node } from 'typescript/ast';
+import { type Checker, SymbolFlags, type Type, type UnionType } from 'typescript/sync';
 import type { Member, Variant } from './model.js';
 import { docBefore, docstringOf, findAll } from './syntax.js';
 

@@ -1,5 +1,5 @@
 /** What the text of the source says: docstrings, and types as their author wrote them. */
-import { isTypeReferenceNode, type Node } from 'typescript/unstable/ast';
+import { isTypeReferenceNode, type Node } from 'typescript/ast';
 import type { Documented, TypeName, TypeText } from './model.js';
 
 /** The type that a name in the source stands for, if the reference can link to it. */

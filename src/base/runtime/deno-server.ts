@@ -120,6 +120,6 @@ class Socket extends Duplex {
   }
 
   async #writeAll(bytes: Buffer): Promise<void> {
-    for (let at = 0; at < bytes.length; ) at += await this.#connection.write(bytes.subarray(at));
+    for (let at = 0; at < bytes.length;) at += await this.#connection.write(bytes.subarray(at));
   }
 }

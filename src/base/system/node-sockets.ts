@@ -6,6 +6,7 @@
  * owner of a data directory is alive. Paths may have any length: a path that exceeds the limit for
  * socket addresses is reached through a temporary short alias of its directory.
  */
+import type { EventEmitter } from 'node:events';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -55,7 +56,7 @@ export async function listen(
     leaksListeners && platform.hasSocketFiles
       ? new DenoServer(onConnection)
       : nodeNet().createServer(onConnection);
-  const failure = new Promise<Error>((resolve) => server.on('error', resolve));
+  const failure = new Promise<Error>((resolve) => (server as EventEmitter).on('error', resolve));
   if (!keepsAlive) server.unref();
   withAddress(draft, (address) => server.listen({ path: address, backlog, exclusive: true }));
   if (!server.listening) throw await failure;

@@ -82,7 +82,7 @@ const captureResolvers = (resolve: Resolve, reject: Reject): void => {
 };
 
 /** The diagnostics channel that reports each call that is sent, and its result. */
-const calls = tracingChannel<unknown, { readonly operation: string; readonly key?: string }>(
+const calls = tracingChannel<object, { readonly operation: string; readonly key?: string }>(
   'balsa:call',
 );
 

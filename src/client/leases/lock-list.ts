@@ -13,7 +13,7 @@ import type { DecodedResponse } from '../batches/responses.js';
 export async function listLocks(reads: Batcher, options: BatchOptions): Promise<LockInfo[]> {
   const pages: LockPage[] = [];
   // `next` is the node's cursor. It is 0 both for the first page and after the last.
-  for (let next = 0; next > 0 || pages.length === 0; ) {
+  for (let next = 0; next > 0 || pages.length === 0;) {
     const response = reads.add<DecodedResponse>(options, op.locks, '', undefined, [next]);
     const page = JSON.parse((await response).bytes.toString()) as LockPage;
     pages.push(page);

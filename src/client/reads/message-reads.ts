@@ -146,7 +146,7 @@ export class MessageReads {
     using _hold = this.#core.watches.holds.take(call.revision);
     const { partKeysMax } = this.#core.requests.bounds;
     const values: unknown[] = [];
-    for (let { revision } = call; values.length < list.length; ) {
+    for (let { revision } = call; values.length < list.length;) {
       const keys = list.slice(values.length, values.length + partKeysMax);
       const numbers = revision === 0 ? undefined : [revision];
       // Encode as many keys as fit. Encoding fails only if not even the first one does.

@@ -26,7 +26,7 @@ export async function inSteps(
   const steps = work(queue);
   try {
     check();
-    for (let step = steps.next(); !step.done; ) {
+    for (let step = steps.next(); !step.done;) {
       step = await Promise.all([step.value, nextTurn().then(() => queue.flush())])
         .then(
           ([result]) =>

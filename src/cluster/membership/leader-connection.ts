@@ -44,7 +44,7 @@ export class LeaderConnection {
     signal: AbortSignal,
     isWanted: (view: LeaderView) => boolean = () => true,
   ): Promise<LeaderView> {
-    for (const backoff = new ExponentialBackoff(pauseMs); ; ) {
+    for (const backoff = new ExponentialBackoff(pauseMs); ;) {
       signal.throwIfAborted();
       const { leaderId } = this.#host.status();
       const view =

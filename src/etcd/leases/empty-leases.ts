@@ -143,7 +143,7 @@ export class EmptyLeases {
       const pauseMs = Math.max(limits.firstCheckMs, pauseFactor * (clock.nowMs() - beganMs));
       this.#pauseEndMs = clock.nowMs() + Math.min(pauseMs, pauseMsMax);
     }
-    for (const ids = [...leases.keys()]; ids.length > 0; ) {
+    for (const ids = [...leases.keys()]; ids.length > 0;) {
       const empty = await this.#confirmEmpty(ids.splice(0, limits.revokesAtOnce));
       await Promise.allSettled(
         empty.map((id) => revokeLease(this.#connection, id).then(leases.get(id))),

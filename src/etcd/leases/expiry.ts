@@ -128,7 +128,7 @@ export class Expiry {
 
   /** Deletes the due keys in the spans, for a write that cannot include `noneDue` itself. */
   async deleteIn(spans: readonly EtcdSpan[]): Promise<void> {
-    for (const left = [...spans]; left.length > 0; ) {
+    for (const left = [...spans]; left.length > 0;) {
       const some = left.splice(0, this.#limits.expiredDeletesMax);
       const compare = some.map((span) => this.noneDue(span));
       const { succeeded } = await this.#connection.call('txn', { compare }, this.#call.remaining());
@@ -225,7 +225,7 @@ export class Expiry {
       });
     if (response?.responses[0]?.range?.count === kvs.length) return [];
     const due: KeyValue[] = [];
-    for (let { key } = span, limit = kvs.length; ; ) {
+    for (let { key } = span, limit = kvs.length; ;) {
       const request = { ...span, key, revision };
       const page = await readPageThatFits({ limit }, (fewer) =>
         this.#read({ ...request, limit: fewer }),

@@ -118,7 +118,7 @@ export async function* keysOnlyPages(
   let revision = atRevision;
   let limit = limits.pageKeys;
   let limitMax = Number.POSITIVE_INFINITY;
-  for (let { key } = span; ; ) {
+  for (let { key } = span; ;) {
     const request = { ...span, key, revision, keysOnly: true };
     const page = await readPageThatFits({ ...request, limit }, (fewer) =>
       read({ ...request, limit: fewer }),

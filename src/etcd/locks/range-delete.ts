@@ -129,7 +129,7 @@ export class RangeDelete {
       const compare = [notCreatedAfter(span, revision)];
       if ((await this.#send(span, { compare, success, failure: [] })).succeeded) return;
     }
-    for (let left: EtcdSpan | undefined = span; left; ) left = await this.#piecewise(left);
+    for (let left: EtcdSpan | undefined = span; left;) left = await this.#piecewise(left);
   }
 
   /**

@@ -69,7 +69,7 @@ export class PageReader {
     // The timeout of a count applies to each of its requests.
     const remaining = query.what === 'count' ? () => call : connection.remainderOf(call);
     const isStale = call.consistency === 'stale';
-    for (let restarts = 0; ; ) {
+    for (let restarts = 0; ;) {
       const expiry = new Expiry(connection, { remaining, atMs, isStale });
       if (isLatest && query.isReverse) this.#reverseReaders.delete(call);
       let page: Page;

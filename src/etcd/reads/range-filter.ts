@@ -45,7 +45,7 @@ export async function visiblePage(
   first: PageRequest,
   filter: Filter,
 ): Promise<Response> {
-  for (let request = first; ; ) {
+  for (let request = first; ;) {
     const page = await source.page(request);
     const revision = request.revision || (page.header?.revision ?? 0);
     const read = { kvs: page.kvs, revision, keysOnly: request.keysOnly === true };

@@ -58,7 +58,7 @@ export class ReverseReader {
       this.#pieces = pieceOf(whole, rangeEnd);
     }
     this.#endAt(rangeEnd);
-    for (let last = this.#pieces.at(-1); last && last.count > countMax; ) {
+    for (let last = this.#pieces.at(-1); last && last.count > countMax;) {
       const spans = spansOf(last, cutsMax);
       const parts = await Promise.all(
         spans.map(async (span) => pieceOf(await probe(span), span.rangeEnd)),

@@ -29,7 +29,7 @@ class ChannelThread {
     const inheritance = preloads.only(preloads.essential);
     this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
     this.#worker.on('message', (event: ChannelEvent) => this.#handleEvent(event));
-    this.#worker.on('error', (error) => this.#fail(error));
+    this.#worker.on('error', (error) => this.#fail(error as Error));
     this.#worker.unref();
   }
 

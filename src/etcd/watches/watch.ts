@@ -250,7 +250,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   };
 
   *#revisionsOf(events: readonly Event[], hidden?: ReadonlySet<Event>): Generator<RevisionChanges> {
-    for (let at = 0; at < events.length; ) {
+    for (let at = 0; at < events.length;) {
       const revision = events[at]?.kv?.modRevision ?? 0;
       const start = at;
       while (at < events.length && (events[at]?.kv?.modRevision ?? 0) === revision) at += 1;

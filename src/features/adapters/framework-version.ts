@@ -48,7 +48,7 @@ export function unsupportedVersionError(name: Framework, version: string): RaftE
  * every framework exports its package.json.
  */
 function installedVersionOf(name: Framework): string | undefined {
-  for (let directory = builtFile('src/'); ; ) {
+  for (let directory = builtFile('src/'); ;) {
     const file = new URL(`node_modules/${name}/package.json`, directory);
     const version = tryOrUndefined(() => JSON.parse(readFileSync(file, 'utf8')).version);
     if (typeof version === 'string') return version;

@@ -151,7 +151,7 @@ export async function writeInGroups<T>(
   items: readonly T[],
   write: (item: T) => Promise<void>,
 ): Promise<void> {
-  for (let at = 0; at < items.length; ) {
+  for (let at = 0; at < items.length;) {
     const writes: Promise<void>[] = [];
     for (let bytes = 0; at < items.length && writes.length < writesMax; at += 1) {
       if (bytes >= groupBytesMax) break;

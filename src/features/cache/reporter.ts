@@ -133,7 +133,7 @@ export class Reporter {
     const count = Math.ceil(
       Math.min(space.recordBytesMax / 2, allocator.capacity / 64 + 1) / accessHashDigits,
     );
-    for (const all = [...readLog.hits]; all.length > 0; ) {
+    for (const all = [...readLog.hits]; all.length > 0;) {
       const keys = all.splice(0, count);
       const text = keys
         .map((key) => toBase36(space.keys.accessHash(key), accessHashDigits))

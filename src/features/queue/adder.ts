@@ -187,7 +187,7 @@ export class Adder {
   }
 
   *#chunksOf(jobs: readonly NewJob[]): Generator<Chunk> {
-    for (let start = 0; start < jobs.length; ) {
+    for (let start = 0; start < jobs.length;) {
       const capacity = new CommitCapacity(this.#jobStore);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {

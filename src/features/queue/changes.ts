@@ -254,7 +254,7 @@ export async function commitAll(
   complete?: (batch: Batch, isLast: boolean) => void,
   options?: typeof reserve,
 ): Promise<boolean> {
-  for (let rest = changes, limit = Infinity; rest.length > 0; ) {
+  for (let rest = changes, limit = Infinity; rest.length > 0;) {
     const batch = batchOf(jobStore, rest.slice(0, limit));
     const { write, count } = batch;
     complete?.(batch, count === rest.length);
@@ -285,7 +285,7 @@ export async function trimFailed(
 ): Promise<boolean> {
   const own = jobStore.counters.keyOf(departureCounterOf('failed'));
   let checks = [...departures];
-  for (let rest = jobs.map((job) => ({ job })); rest.length > 0; ) {
+  for (let rest = jobs.map((job) => ({ job })); rest.length > 0;) {
     const { write, count } = batchOf(jobStore, rest, { fences: checks });
     const { succeeded, revision } = await write.commit(reserve);
     if (!succeeded) return false;

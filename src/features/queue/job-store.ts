@@ -169,7 +169,7 @@ export class JobStore {
   async find(id: string): Promise<StoredJob | undefined> {
     const job = await this.#findGenerated(id);
     if (job) return job;
-    for (let seen = 0; ; ) {
+    for (let seen = 0; ;) {
       const { revision, value } = await this.read<string>(`id/${id}`);
       if (value === undefined || revision === seen) return undefined;
       seen = revision;
@@ -184,7 +184,7 @@ export class JobStore {
    */
   async current(id: string): Promise<StoredJob | undefined> {
     const keys = [`${this.prefix}id/${id}`, this.prefix + successorPath + id];
-    for (let seen: string | undefined; ; ) {
+    for (let seen: string | undefined; ;) {
       const values = await this.store.getMany(keys, ...this.#readOptions);
       const [path, next] = values.map((one) => one && this.records.fromValue<string>(one));
       if (`${path} ${next}` === seen) return path ? await this.find(id) : undefined;

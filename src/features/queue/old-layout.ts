@@ -25,7 +25,7 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
   }
   if (counters.length === 0) return;
   const { pageJobs: limit } = jobStore.limits;
-  for (let gt: string | undefined; ; ) {
+  for (let gt: string | undefined; ;) {
     const page = await jobStore.paths({ prefix: 'busy/', gt, limit });
     // If no group is busy, leave the 0.4.0 counters as they are.
     if (page.length === 0 && gt === undefined) return;

@@ -61,7 +61,7 @@ export async function waitForFinishedJob(
   signal: AbortSignal | undefined,
 ): Promise<StoredJob> {
   using _ = { [Symbol.dispose]: keepAlive() };
-  for (let changedAt: number | undefined; ; ) {
+  for (let changedAt: number | undefined; ;) {
     let job: StoredJob | undefined;
     try {
       const since = changedAt ?? (await currentRevision(jobStore));

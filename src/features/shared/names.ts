@@ -27,7 +27,7 @@ export async function* namesBelow(
 ): AsyncGenerator<string> {
   const prefixOf = (name: string): string => `${root}${escapedName(name)}/`;
   let name: string | undefined;
-  for (let gt = first && prefixOf(first); ; ) {
+  for (let gt = first && prefixOf(first); ;) {
     let last: string | undefined;
     for await (const key of store.keys({ prefix: root, gt, limit: pageKeys })) {
       last = key;

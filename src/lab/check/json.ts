@@ -14,13 +14,7 @@ import { mapOutsideStrings, splitAtStrings, withoutStrings } from '../text/scann
  * outside the safe range of `number` are `bigint`s.
  */
 export type Json =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | readonly Json[]
-  | { readonly [name: string]: Json };
+  null | boolean | number | bigint | string | readonly Json[] | { readonly [name: string]: Json };
 
 /** Integers with fewer than 16 digits are always safe. */
 const mayBeUnsafe = /\d{16}/;

@@ -136,8 +136,7 @@ export const casModel: Model<Json, CasInput, Json> = {
  * recorded call's `input` when you check linearizability with `appendModel`.
  */
 export type AppendInput =
-  | { readonly kind: 'append'; readonly value: Json }
-  | { readonly kind: 'read' };
+  { readonly kind: 'append'; readonly value: Json } | { readonly kind: 'read' };
 
 /**
  * A model of an append-only list, to pass to the linearizability checker `checkCalls`. The list is

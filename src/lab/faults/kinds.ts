@@ -59,13 +59,7 @@ const victims: readonly SelectorRole[] = [
 
 /** The faults other than partitions that both live and simulated clusters support. */
 type CommonKind =
-  | 'loss'
-  | 'delay'
-  | 'duplication'
-  | 'reordering'
-  | 'corruption'
-  | 'pause'
-  | 'crash';
+  'loss' | 'delay' | 'duplication' | 'reordering' | 'corruption' | 'pause' | 'crash';
 
 export const faultKinds: Readonly<Record<CommonKind, (prng: Prng) => FaultSpec>> = {
   loss: (prng) => drawLink(prng, { lossRate: prng.pick([0.02, 0.1, 0.3, 0.6]) }),

@@ -89,7 +89,7 @@ export function downtimeOf(clients: readonly (readonly WriteGap[])[]): Downtime 
 
 function overlapsOf(left: readonly WriteGap[], right: readonly WriteGap[]): WriteGap[] {
   const overlaps: WriteGap[] = [];
-  for (let [leftAt, rightAt] = [0, 0]; ; ) {
+  for (let [leftAt, rightAt] = [0, 0]; ;) {
     const [one, other] = [left[leftAt], right[rightAt]];
     if (one === undefined || other === undefined) return overlaps;
     const [fromMs, toMs] = [Math.max(one.fromMs, other.fromMs), Math.min(one.toMs, other.toMs)];

@@ -158,7 +158,7 @@ class Shrinker {
     const listOf = (): readonly unknown[] => this.#current[name] ?? [];
     let chunk = listOf().length;
     while (chunk >= 1 && this.#hasRuns) {
-      for (let start = 0; start < listOf().length; ) {
+      for (let start = 0; start < listOf().length;) {
         const list = listOf();
         const rest = [...list.slice(0, start), ...list.slice(start + chunk)];
         // After a successful removal, the next chunk begins at the same position.

@@ -70,9 +70,9 @@ async function minimize<T>(
   list: () => readonly T[],
   isEnough: (rest: readonly T[]) => Promise<boolean>,
 ): Promise<void> {
-  for (let count = list().length; count > 1; ) {
+  for (let count = list().length; count > 1;) {
     count = Math.ceil(count / 2);
-    for (let at = 0; at < list().length && count < list().length; )
+    for (let at = 0; at < list().length && count < list().length;)
       at = (await isEnough(list().toSpliced(at, count))) ? 0 : at + count;
   }
 }

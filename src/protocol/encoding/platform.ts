@@ -42,7 +42,7 @@ export function platformClassOf(prototype: object | null): string | undefined {
   if (prototype === null) return undefined;
   if (classNames.has(prototype)) return classNames.get(prototype);
   let name = ownClassOf(prototype);
-  for (let base = Object.getPrototypeOf(prototype); base && name === undefined; ) {
+  for (let base = Object.getPrototypeOf(prototype); base && name === undefined;) {
     name = ownClassOf(base);
     if (name !== undefined && extensible.includes(name)) name = undefined;
     base = Object.getPrototypeOf(base);

@@ -57,8 +57,7 @@ export interface ChangeRefusal {
 
 /** The result of `changeConfiguration`: the next configuration, or a rejection. */
 export type ChangeResult =
-  | { readonly accepted: true; readonly configuration: Configuration }
-  | ChangeRefusal;
+  { readonly accepted: true; readonly configuration: Configuration } | ChangeRefusal;
 
 type Members = Map<NodeId, 'voter' | 'learner'>;
 

@@ -61,7 +61,7 @@ export function openInputLogFile(directory: string, name: string): (record: Inpu
     const json = JSON.stringify(record);
     check = crc32(json, check);
     const line = Buffer.from(`${json.slice(0, -1)}${checkField(check)}\n`);
-    for (let done = 0; done < line.length; ) done += writeSync(file, line, done);
+    for (let done = 0; done < line.length;) done += writeSync(file, line, done);
   };
 }
 

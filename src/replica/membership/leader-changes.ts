@@ -45,8 +45,7 @@ export interface ChangeCondition {
  * means that the node names do not fit into one entry.
  */
 export type ChangeResult =
-  | ProposeChangeResult
-  | { readonly accepted: false; readonly reason: 'log-full' | 'too-long' };
+  ProposeChangeResult | { readonly accepted: false; readonly reason: 'log-full' | 'too-long' };
 
 export class LeaderChanges {
   readonly #options: ReplicaOptions;

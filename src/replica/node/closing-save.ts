@@ -61,7 +61,7 @@ export async function saveAtClose(node: ClosingNode, options: ClosingSaveOptions
 
 async function waitForEntry(node: ClosingNode, index: number, stallMsMax: number): Promise<void> {
   const { replica } = node;
-  for (let stalledMs = 0; replica.lastApplied < index && stalledMs < stallMsMax; ) {
+  for (let stalledMs = 0; replica.lastApplied < index && stalledMs < stallMsMax;) {
     const { lastApplied } = replica;
     await sleep(systemClock, pollIntervalMs);
     if (node.hasEnded()) return;

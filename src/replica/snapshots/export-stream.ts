@@ -126,7 +126,7 @@ export class ExportStream {
 
   #take(byteLength: number): Uint8Array {
     const part = new Uint8Array(byteLength);
-    for (let at = 0; at < byteLength; ) {
+    for (let at = 0; at < byteLength;) {
       const piece = this.#pieces[0] as Uint8Array;
       const count = Math.min(piece.byteLength, byteLength - at);
       part.set(piece.subarray(0, count), at);

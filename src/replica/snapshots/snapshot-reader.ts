@@ -71,7 +71,7 @@ function* load(storage: Storage, machine: StateMachine, byteLength: number): Wor
 /** Yields the newest snapshot in parts. Each part is valid until the storage reads another one. */
 function* partsOf(storage: Storage, byteLength: number): Generator<Uint8Array> {
   const { snapshotIndex: index, snapshotTerm: term } = storage.log;
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const part = storage.snapshots.part({ index, term }, offset, byteLength);
     if (part === undefined)
       throw new Error(

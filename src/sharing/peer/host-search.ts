@@ -104,7 +104,7 @@ export class HostSearch {
     const [folder, clock] = [this.#folder, this.#clock];
     let sinceMs = clock.nowMs();
     this.#locked = undefined;
-    for (const backoff = new ExponentialBackoff(pauseMs); ; ) {
+    for (const backoff = new ExponentialBackoff(pauseMs); ;) {
       signal.throwIfAborted();
       const found = await this.#join(hello, signal);
       if (typeof found === 'object') return found;

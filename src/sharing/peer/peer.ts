@@ -237,7 +237,7 @@ export class Peer<Store extends EmbeddedClient> implements PeerView {
   async #reconnectLoop(attached: Promise<void>, first: HostConnection): Promise<void> {
     const { signal } = this.#closing;
     await attached.catch(() => first.close());
-    for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
+    for (let connection: HostConnection | undefined = first; connection !== undefined;) {
       const rejection = await connection.closed;
       this.#recordHostFacts({ lostAt: wallClockMs() });
       this.#detach();
@@ -255,7 +255,7 @@ export class Peer<Store extends EmbeddedClient> implements PeerView {
     const { signal } = this.#closing;
     const { startTimeoutMs: timeoutMs, silenceMsMax, host, delegate } = this.#plan;
     const beganMs = this.#clock.nowMs();
-    for (const backoff = new ExponentialBackoff(retryMs); !signal.aborted; ) {
+    for (const backoff = new ExponentialBackoff(retryMs); !signal.aborted;) {
       const graceMs = Math.max(this.#plan.graceMs, this.#yielding ? steppedDownMs : 0);
       await this.#yielding;
       this.#yielding = undefined;

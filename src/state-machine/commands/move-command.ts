@@ -69,7 +69,7 @@ export function* selectKeysToMove(
   const end = bufferOf(afterPrefix(from) as Uint8Array);
   const range = { start: records.from(from).start, end: records.from(end).start };
   const head: MoveSelection = { keys: [], hasMore: false, tooLongBytes: 0 };
-  for (let bytesLeft = moveBytesMax; ; ) {
+  for (let bytesLeft = moveBytesMax; ;) {
     while (!records.skipDeleted(range)) if (budget.spend(blockSteps)) yield;
     const key = records.next(range);
     if (key === 0) return head;

@@ -57,7 +57,7 @@ export function* digestContents(
   };
   history.pin(sum, revision);
   try {
-    for (let key = addPiece(records.all); key !== 0; ) {
+    for (let key = addPiece(records.all); key !== 0;) {
       const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       yield;
       // Keys may have been added or removed during the pause, so seek again.

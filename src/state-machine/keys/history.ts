@@ -233,7 +233,7 @@ export class History {
   /** Visits the changes from `first` up to `end`. This is faster than reading them one by one. */
   visit(first: ChangeNumber, end: ChangeNumber, visitor: RowVisitor): void {
     const last = (end - this.#base) | 0;
-    for (let position = (first - this.#base) | 0; position < last; ) {
+    for (let position = (first - this.#base) | 0; position < last;) {
       const row = position & (blockRows - 1);
       const count = Math.min(blockRows - row, last - position);
       const { words } = this.#blocks[position >>> blockBits] as Block;

@@ -65,7 +65,7 @@ export class KeyBlock {
     }
     const head = ordering.headOf(key, shared);
     let low = 0;
-    for (let high = this.count; low < high; ) {
+    for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1;
       const other = pairs[2 * middle] ?? 0;
       const isLess = other === head ? ordering.compare(this.keyAt(middle), key) < 0 : other < head;
@@ -78,7 +78,7 @@ export class KeyBlock {
   /** Returns the number of keys for which `isLess` is true. Those keys must come first. */
   rankBy(isLess: (key: Address) => boolean): number {
     let low = 0;
-    for (let high = this.count; low < high; ) {
+    for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1;
       if (isLess(this.keyAt(middle))) low = middle + 1;
       else high = middle;

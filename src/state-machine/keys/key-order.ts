@@ -80,7 +80,7 @@ export class KeyOrder {
     const numberOf = ({ block, at }: KeyPosition): number => (starts[block] as number) + at;
     const keyAt = (number: number): Address => {
       let low = 0;
-      for (let high = blocks.length; high - low > 1; ) {
+      for (let high = blocks.length; high - low > 1;) {
         const middle = (low + high) >>> 1;
         if ((starts[middle] as number) <= number) low = middle;
         else high = middle;

@@ -97,7 +97,7 @@ export function* adoptImport(
 function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
   const reader = new BatchReader();
   let bytes = Buffer.alloc(0);
-  for (let next = 0; next < parts.length || bytes.length > 0; ) {
+  for (let next = 0; next < parts.length || bytes.length > 0;) {
     const needed = bytes.length < 4 ? 4 : bytes.readUInt32LE(batchField.byteLength);
     if (bytes.length < needed && next < parts.length) {
       const first = next;

@@ -240,7 +240,7 @@ function testSizes(longFact: Fact): void {
     for (const at of [0, 100, 200]) await store.setMany(entries.slice(at, at + 100));
 
     const values = [];
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const write = store.atomic().check({ key: 'stop' }).increment('n');
       const result = await write.move({ prefix: 'a/', limit: 1_024 }, 'b/').commit();
       values.push(...result.moved.map(({ value }) => value));
@@ -256,7 +256,7 @@ function testSizes(longFact: Fact): void {
     const taken: { revision: number; value: unknown }[] = [];
 
     const work = async (client: Store, at: number): Promise<void> => {
-      for (let hasMore = true; hasMore; ) {
+      for (let hasMore = true; hasMore;) {
         const result = await client.atomic().move({ prefix: 'a/', limit: 3 }, `b/${at}/`).commit();
         taken.push(...result.moved);
         hasMore = result.hasMore;

@@ -38,7 +38,7 @@ class Person {
 
   /** Resolves once the text appears after the output that was last waited for. */
   async sees(text: string): Promise<void> {
-    for (let at = -1; at === -1; ) {
+    for (let at = -1; at === -1;) {
       at = this.seen.indexOf(text);
       if (at !== -1) this.seen = this.seen.slice(at + text.length);
       else if (this.#process.exitCode !== null) throw new Error(`ended after ${this.seen}`);

@@ -354,7 +354,7 @@ soak(
     await failJobs(queue, 100);
 
     const listed: string[] = [];
-    for (let after: string[] | undefined = []; after; ) {
+    for (let after: string[] | undefined = []; after;) {
       const page: Ended = await run('jobs', 'q', '--state', 'failed', '--limit', '40', ...after);
       listed.push(...page.stdout.match(/^\S+-\S+/gm));
       after = /--after \S+/.exec(page.stderr)?.[0].split(' ');

@@ -19,7 +19,7 @@ function batchesOf({ requests }): number[][] {
     const reader = new BatchReader();
     const codes: number[] = [];
     reader.reset({ bytes: body, start: 0, end: body.length });
-    for (reader.nextBatch(); reader.nextCommand(); ) codes.push(reader.op);
+    for (reader.nextBatch(); reader.nextCommand();) codes.push(reader.op);
     return codes;
   });
 }

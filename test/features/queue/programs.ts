@@ -28,7 +28,7 @@ function place(store, order: number) {
 
 /** Starts a worker, and a new process whenever it crashes. */
 async function keepWorking(sim, name: string, handler, end: Promise<void>): Promise<void> {
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     const work = async (store) => {
       const worker = openQueue(store, 'q').work(handler, { concurrency: 2 }).on('error', ignore);
       await end;

@@ -63,7 +63,7 @@ for (let seed = 1; seed <= trials(4, 12); seed += 1) {
       using _viewing = broadcaster.show((events) => recording.add(events));
       const scene = () => recording.sceneAt(recording.endsAt);
 
-      for (let question = ''; !question.includes('STOP'); ) {
+      for (let question = ''; !question.includes('STOP');) {
         await until(() => cluster.set('k', 1).catch(() => false));
         // The recording is a little behind the cluster.
         await until(

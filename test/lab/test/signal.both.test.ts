@@ -19,7 +19,7 @@ const reason = new Error('time is up');
 
 /** Blocks for long enough that a simulation with a signal yields to the event loop. */
 function compute(): void {
-  for (const endMs = systemClock.nowMs() + 25; systemClock.nowMs() < endMs; );
+  for (const endMs = systemClock.nowMs() + 25; systemClock.nowMs() < endMs;);
 }
 
 test.serial(

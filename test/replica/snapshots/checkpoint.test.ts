@@ -227,7 +227,7 @@ function streaming() {
   const parts: ExportPart[] = [];
   /** Reads all parts that are available. */
   const fetch = (): void => {
-    for (let count = -1; count < parts.length && !parts.at(-1)?.isLast; ) {
+    for (let count = -1; count < parts.length && !parts.at(-1)?.isLast;) {
       count = parts.length;
       stream.read({ resolve: (part) => parts.push(part), fail: () => {} });
     }
@@ -267,7 +267,7 @@ test('if an export has setsPace set, its stalled reader does delay the snapshot,
   while (checkpoint.step(80));
 
   t.is(storage.log.snapshotIndex, 0);
-  for (fetch(); checkpoint.step(80); ) fetch();
+  for (fetch(); checkpoint.step(80);) fetch();
   t.is(storage.log.snapshotIndex, 80);
 });
 

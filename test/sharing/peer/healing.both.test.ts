@@ -126,7 +126,7 @@ soak(
     const counts: number[] = [];
     let left = processes;
     const lane = async (): Promise<void> => {
-      for (; left-- > 0; ) {
+      for (; left-- > 0;) {
         counts.push(Number((await promisify(execFile)(process.execPath, [file, dataDir])).stdout));
       }
     };

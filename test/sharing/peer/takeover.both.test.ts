@@ -207,7 +207,7 @@ soak(
       await store.set('a', 1);
       const reading = store.get('a', { timeoutMs: 100 });
       await new Promise((resolve) => process.nextTick(resolve));
-      for (const endMs = Date.now() + 3_000; Date.now() < endMs; );
+      for (const endMs = Date.now() + 3_000; Date.now() < endMs;);
       return await reading;
     });
 

@@ -41,7 +41,7 @@ soak('counting keys returns at most 20,000 per page', (t) => {
   const flags = commandFlag.isCount;
   const counts: number[] = [];
 
-  for (let key = ''; ; ) {
+  for (let key = ''; ;) {
     const [page] = ask(machine, 1, {
       kind: 'page',
       key,

@@ -17,11 +17,7 @@ export interface Action {
  * change the store.
  */
 export type Cell =
-  | string
-  | { readonly warning: string }
-  | { readonly share: number }
-  | Action
-  | readonly Action[];
+  string | { readonly warning: string } | { readonly share: number } | Action | readonly Action[];
 
 export interface Column<Row> {
   readonly head: string;

@@ -143,7 +143,7 @@ function writeChunkHeader(
 }
 
 function* chunksOf(buffer: Buffer): Generator<{ flags: number; bytes: Buffer }> {
-  for (let at = 0; at < buffer.length; ) {
+  for (let at = 0; at < buffer.length;) {
     const end = at + chunkHeaderBytes + buffer.readUInt32LE(at + 1);
     yield { flags: buffer.readUInt8(at), bytes: buffer.subarray(at + chunkHeaderBytes, end) };
     at = end;

@@ -299,7 +299,7 @@ export class Member {
   async #flush(): Promise<boolean> {
     const writer = this.#writer;
     const { added } = writer;
-    for (let isProgressing = true; isProgressing && writer.written < added; ) {
+    for (let isProgressing = true; isProgressing && writer.written < added;) {
       const { serial } = writer;
       isProgressing = await this.scope.until(
         () => writer.serial > serial,

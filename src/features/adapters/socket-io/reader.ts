@@ -89,7 +89,7 @@ export class Reader {
   async run(opened: OpenedStore): Promise<void> {
     let mustScan = true;
     await this.#scope.retry('read messages from the store', async (progressed) => {
-      for (let scanned: number | undefined; ; ) {
+      for (let scanned: number | undefined; ;) {
         try {
           if (mustScan) {
             await this.#scan(opened);

@@ -65,7 +65,7 @@ export class EvictionPool {
   /** Returns the rank down to which records must be evicted to free `bytes`. */
   rankFor(bytes: number): number {
     let rank = this.#ranks.length;
-    for (let left = bytes; left > 0 && rank > 0; ) left -= this.#ranks[--rank]?.bytes ?? 0;
+    for (let left = bytes; left > 0 && rank > 0;) left -= this.#ranks[--rank]?.bytes ?? 0;
     return rank;
   }
 }

@@ -74,7 +74,7 @@ async function* pagesFrom<T extends RecordRef>(
   { read, itemOf }: PageSource<T>,
 ): AsyncGenerator<T[]> {
   let [page, bytesOfPage]: [T[], number] = [[], 0];
-  for (let gt = prefix + from; ; ) {
+  for (let gt = prefix + from; ;) {
     try {
       // `prefix` is included because `simulate` uses it to recognize the cache's calls.
       const found = read({ prefix, gt, lt: prefix + to });
@@ -108,7 +108,7 @@ async function* oneByOne(found: PagedEntries): AsyncGenerator<{ entries: StoreEn
  */
 export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<string, number>> {
   const [prefix, tokens] = [`${keys.prefix}c/`, new Map<string, number>()];
-  for (let gt = prefix; ; ) {
+  for (let gt = prefix; ;) {
     try {
       for await (gt of store.keys({ prefix, gt })) {
         const token = gt.slice(prefix.length, gt.lastIndexOf('-'));

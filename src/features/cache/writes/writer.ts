@@ -126,7 +126,7 @@ export class Writer {
   }
 
   async #run(): Promise<void> {
-    for (let conflicts = 0; ; ) {
+    for (let conflicts = 0; ;) {
       this.#enter('gathering');
       // Wait a few microtasks, so that callers resumed by the last commit can write again and join
       // this batch.

@@ -109,7 +109,7 @@ export class Admission {
     let reading = this.#prepareAdmissions(free, markers);
     let result: AdmissionResult = 'won';
     let hasTried = false;
-    for (let isLast = false; result === 'won' && !isLast; ) {
+    for (let isLast = false; result === 'won' && !isLast;) {
       const changes = await reading;
       presence.signal.throwIfAborted();
       isLast = free.length === 0;

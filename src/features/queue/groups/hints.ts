@@ -79,7 +79,7 @@ async function raise(
   commitOptions: typeof reserve,
 ): Promise<void> {
   const { store, prefix, records } = jobStore;
-  for (let isDone = covers(noHints, wanted); !isDone; ) {
+  for (let isDone = covers(noHints, wanted); !isDone;) {
     const { value: old = noHints, ...check } = await jobStore.read<Hints>(hintsPath);
     if (covers(old, wanted)) return;
     const write = store

@@ -64,7 +64,7 @@ export class Presence implements TaskScope {
       ...this.#fields,
       version: keysVersion,
     });
-    for (let revision = this.revision; ; ) {
+    for (let revision = this.revision; ;) {
       const write = store.atomic().check({ key, revision });
       write.set(key, value, { leaseId: this.#lease.id });
       const result = await write.commit({ ...reserve, signal });

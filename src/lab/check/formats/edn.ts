@@ -56,7 +56,7 @@ class EdnReader {
 
   /** Returns the next token that `#_` does not discard, or an empty string at the end. */
   next(depth: number): string {
-    for (let discards = 0; ; ) {
+    for (let discards = 0; ;) {
       const word = this.#token();
       if (word === '#_') discards += 1;
       else if (discards === 0) return word;

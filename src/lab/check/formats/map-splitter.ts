@@ -50,7 +50,7 @@ export class MapSplitter {
 
   /** Processes the next line. Throws `RAFT_INVALID_HISTORY` if it is malformed. */
   add(text: string, line: number): void {
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       at = this.#isInElement ? this.#readElement(text, at) : this.#readBetween(text, at, line);
     }
     if (this.#isInElement) this.#text += '\n';

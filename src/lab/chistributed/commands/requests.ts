@@ -35,8 +35,7 @@ interface ScriptRequest {
 
 /** A node's response: an error, or the key and value that it read or wrote. */
 type NodeResponse =
-  | { readonly error: string }
-  | { readonly key: JsonValue; readonly value: JsonValue };
+  { readonly error: string } | { readonly key: JsonValue; readonly value: JsonValue };
 
 /** The error when there is no majority, worded as in chistributed's course project. */
 const noQuorumText = 'request timed out: no quorum or no leader';

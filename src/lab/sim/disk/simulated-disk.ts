@@ -206,7 +206,7 @@ function store(content: Content, side: 'cached' | 'durable', { at, bytes }: Writ
 
 function sectorsOf({ at, bytes }: Write): Write[] {
   const sectors: Write[] = [];
-  for (let start = at; start < at + bytes.length; ) {
+  for (let start = at; start < at + bytes.length;) {
     const next = (Math.floor(start / sectorBytes) + 1) * sectorBytes;
     const end = Math.min(next, at + bytes.length);
     sectors.push({ at: start, bytes: bytes.subarray(start - at, end - at) });

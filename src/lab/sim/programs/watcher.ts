@@ -58,7 +58,7 @@ export class Watcher {
     const own = writes.filter(({ key }) => key.startsWith(prefix));
     const last = own.reduce((newest, { revision }) => Math.max(newest, revision), 0);
     const program = this.#program;
-    for (let before = 0; before < this.#position; ) {
+    for (let before = 0; before < this.#position;) {
       before = this.#position;
       await program.until(() => this.#isLost || this.#position >= last || this.#position > before);
     }

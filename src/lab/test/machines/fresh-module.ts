@@ -33,8 +33,7 @@ const unknownInput: Diagnosis = {
 
 /** A bug with its evidence, or the reason why the module cannot be checked. */
 export type Finding =
-  | { readonly diagnosis: Diagnosis; readonly evidence: string }
-  | { readonly obstacle: string };
+  { readonly diagnosis: Diagnosis; readonly evidence: string } | { readonly obstacle: string };
 
 /**
  * Checks the module with a script that has at least one command. Resolves to `undefined` if it
@@ -111,7 +110,7 @@ async function confirmedSharing(usual: Seen, plan: ThreadPlan): Promise<string |
 async function explain(usual: Seen, plan: ThreadPlan, difference: string): Promise<Finding> {
   const vary = (usesMax: number): Promise<Seen> => observe(plan, { inputs: allInputs, usesMax });
   let failed = await vary(Number.POSITIVE_INFINITY);
-  for (let passing = -1; passing + 1 < failed.uses.length; ) {
+  for (let passing = -1; passing + 1 < failed.uses.length;) {
     const count = (passing + failed.uses.length) >> 1;
     const seen = await vary(count);
     if (differenceBetween(usual, seen, plan) === undefined) passing = count;

@@ -35,7 +35,7 @@ export async function withMachineChecks<T>(
 ): Promise<T> {
   const { signal } = settings;
   const checks = new Map<string, MachineCheck>();
-  for (let urls = urlsOf(settings); ; ) {
+  for (let urls = urlsOf(settings); ;) {
     for (const [name, url] of urls) {
       const loading = loadMachineFactory(url);
       const make = await (signal ? untilAborted(loading, signal) : loading);

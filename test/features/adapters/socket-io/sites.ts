@@ -77,7 +77,7 @@ export async function laggingSite(
 ): Promise<Site & { hold(): void; release(): void }> {
   let isHeld = false;
   async function* watch(range, { since, signal }) {
-    for (let known = since; ; ) {
+    for (let known = since; ;) {
       await until(() => !isHeld);
       for await (const step of store.watch(range, { since: known, signal })) {
         if (isHeld) break;

@@ -92,7 +92,7 @@ export class StartLog {
     known?: StartLogSnapshot,
   ): Promise<void> {
     const { store, records, prefix } = this.#jobStore;
-    for (let reading = known ?? (await this.read(rate)); ; ) {
+    for (let reading = known ?? (await this.read(rate)); ;) {
       const { key } = reading;
       this.#rules ??= await rulesEntryOf(this.#jobStore);
       const { rules, ...check } = this.#rules;
