@@ -12,13 +12,21 @@ export interface Platform extends Plan {
   readonly env?: Readonly<Record<string, string>>;
   /** Where the project has to be. Default: anywhere. */
   readonly home?: string;
+  /** Whether the runtime cannot parse `using`, which the tour has and the package does not. */
+  readonly lacksUsing?: boolean;
 }
 
 /** Prepares a platform in `folder`, which is empty and is deleted when `t` ends. */
 type Prepare = (folder: string, t: Lifetime) => Promise<Platform>;
 
-/** Later versions do not start under the Wine of Debian 12. */
-const foreignVersion = '20.20.0';
+const arm64Version = '26.15.1';
+
+/**
+ * Older than balsa requires, because Node.js 24 and later abort at startup under Wine 8.0, which
+ * Debian 12 has. Their V8 reserves its tables with `VirtualAlloc2` and `MEM_RESERVE_PLACEHOLDER`.
+ * Wine 8.0 has that function, so V8 does not use its fallback, but rejects that flag.
+ */
+const wineVersion = '23.4.0';
 
 const thisNode: Command = [process.execPath];
 
@@ -46,7 +54,8 @@ export const platforms: Readonly<Record<string, Prepare>> = {
   },
 
   async wine(folder, t) {
-    const node = await foreignNode(folder, { conda: 'win-64', npm: 'win-x64', file: 'node.exe' });
+    const build = { conda: 'win-64', npm: 'win-x64', file: 'node.exe' };
+    const node = await foreignNode(folder, wineVersion, build);
     const env = {
       WINEPREFIX: join(folder, 'wine'),
       WINEDEBUG: '-all',
@@ -60,12 +69,13 @@ export const platforms: Readonly<Record<string, Prepare>> = {
     execFileSync('wine', ['winecfg', '-v', 'win10'], options);
     // On drive Z:, a program would find the /proc of Linux.
     const home = join(env.WINEPREFIX, 'drive_c');
-    return { runtime: `Node.js ${foreignVersion} on win32`, command: ['wine', node], env, home };
+    const runtime = `Node.js ${wineVersion} on win32`;
+    return { runtime, command: ['wine', node], env, home, lacksUsing: true };
   },
 
   async arm64(folder) {
     const build = { conda: 'linux-aarch64', npm: 'linux-arm64', file: 'node' };
-    const node = await foreignNode(folder, build);
+    const node = await foreignNode(folder, arm64Version, build);
     // The commands start `process.execPath`, which this kernel cannot run without the emulator.
     const [script, preload] = [join(folder, 'emulated-node'), join(folder, 'exec-path.cjs')];
     const emulator = 'qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu';
@@ -73,7 +83,7 @@ export const platforms: Readonly<Record<string, Prepare>> = {
     writeFileSync(script, text, { mode: 0o755 });
     writeFileSync(preload, `process.execPath = ${JSON.stringify(script)};\n`);
     const own = [script];
-    const runtime = `Node.js ${foreignVersion} on linux arm64`;
+    const runtime = `Node.js ${arm64Version} on linux arm64`;
     return { runtime, command: own, own, partner: thisNode };
   },
 };
@@ -86,18 +96,17 @@ interface Build {
 }
 
 /** The path of a Node.js for another platform: from conda-forge if that works, or else from npm. */
-async function foreignNode(folder: string, { conda, npm, file }: Build): Promise<string> {
+async function foreignNode(folder: string, version: string, build: Build): Promise<string> {
+  const { conda, npm, file } = build;
   const prefix = join(folder, 'node');
   const create = ['create', '--yes', '--root-prefix', join(folder, 'mamba'), '--prefix', prefix];
   const from = ['--override-channels', '--channel', 'conda-forge', '--platform', conda];
   try {
-    await run(folder, 'micromamba', ...create, ...from, `nodejs=${foreignVersion}`);
-    console.log(`Node.js ${foreignVersion} for ${conda} is from conda-forge`);
+    await run(folder, 'micromamba', ...create, ...from, `nodejs=${version}`);
+    console.log(`Node.js ${version} for ${conda} is from conda-forge`);
   } catch {
-    console.log(
-      `micromamba is missing, or has no Node.js ${foreignVersion} for ${conda}; using npm`,
-    );
-    const packed = await run(folder, 'npm', 'pack', '--silent', `node-${npm}@${foreignVersion}`);
+    console.log(`micromamba is missing, or has no Node.js ${version} for ${conda}; using npm`);
+    const packed = await run(folder, 'npm', 'pack', '--silent', `node-${npm}@${version}`);
     mkdirSync(prefix, { recursive: true });
     await run(folder, 'tar', '-xzf', packed.stdout.trim(), '-C', prefix, '--strip-components=1');
   }

@@ -4,13 +4,15 @@
  *     node dist/test/platforms/run.js node|bun|deno|wine|arm64 [STEP...]
  *
  * `node` uses the Node.js that runs this file. `wine` needs the Debian packages wine and wine64.
- * `arm64` needs qemu-user and libstdc++6-arm64-cross. It cleans up even after a signal.
+ * `arm64` needs qemu-user, libstdc++6-arm64-cross and libatomic1-arm64-cross. It cleans up even
+ * after a signal.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildSync } from 'esbuild';
 import { installed } from '../package/project.js';
 import { directoryOf, type Lifetime } from '../support/directory.js';
 import { platforms } from './platforms.js';
@@ -32,10 +34,15 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
 const folder = directoryOf(t);
-const { command, env, home = folder, ...plan } = await platforms[name](folder, t);
+const { command, env, home = folder, lacksUsing, ...plan } = await platforms[name](folder, t);
 const cwd = join(home, 'my app');
 renameSync(await installed(t), cwd);
-cpSync(fileURLToPath(new URL('fixtures', import.meta.url)), cwd, { recursive: true });
+const fixtures = fileURLToPath(new URL('fixtures', import.meta.url));
+if (lacksUsing) {
+  buildSync({ entryPoints: [join(fixtures, '*.js')], outdir: cwd, supported: { using: false } });
+} else {
+  cpSync(fixtures, cwd, { recursive: true });
+}
 writeFileSync(join(cwd, 'plan.json'), JSON.stringify(plan));
 
 // Under Wine, Node.js cannot write into a pipe of Unix.
