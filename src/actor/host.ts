@@ -46,7 +46,6 @@ export interface Host {
 /** A host with its own worker thread, which is started together with the first actor. */
 export class HostThread implements Host {
   readonly #worker: URL;
-  readonly #space: Space;
   readonly #bell: number;
   readonly #listeners = new Set<OnEnd>();
   #started: StartedThread | undefined;
@@ -57,7 +56,6 @@ export class HostThread implements Host {
    */
   constructor(worker: URL, space: Space, index: number) {
     this.#worker = worker;
-    this.#space = space;
     this.#bell = space.bellOfHost(index);
   }
 
@@ -76,12 +74,10 @@ export class HostThread implements Host {
 
   async close(): Promise<void> {
     if (this.#started === undefined) return;
-    this.#space.forbidWaits(this.#bell);
     await Promise.all([this.#started.thread.terminate(), this.#started.exited]);
   }
 
   #start(inheritance: Inheritance): StartedThread {
-    this.#space.allowWaits(this.#bell);
     const started = startThread(this.#worker, inheritance);
     let end: IncarnationEnd = {};
     started.thread.on('error', (error) => {

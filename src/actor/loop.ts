@@ -69,8 +69,6 @@ export class Loop {
   #blocksLeft = 0;
   #localWakes = 0;
   #cancelPoll: Cancel | undefined;
-  /** The thread's exit hook, which is registered while the loop has actors. */
-  #exitHook: Disposable | undefined;
   #timer: Timer | undefined;
   /** The time at which `#timer` fires. */
   #timerMs = never;
@@ -87,7 +85,6 @@ export class Loop {
   enter(runnable: Runnable): Disposable {
     const { owner } = runnable.mailbox;
     const registration = { runnable, isReady: true };
-    this.#exitHook ??= this.space.forbidWaitsAtExit();
     this.space.setHome(owner, this.#bell);
     this.#registrations.set(owner, registration);
     this.#wakeLocally(owner);
@@ -103,9 +100,7 @@ export class Loop {
     this.#isScheduled = false;
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = never;
-    this.space.cancelWait(this.#bell);
-    this.#exitHook?.[Symbol.dispose]();
-    this.#exitHook = undefined;
+    this.space.endWait(this.#bell);
   }
 
   /** Handles a ring from within this thread, which needs no doorbell: schedules a run directly. */

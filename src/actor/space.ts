@@ -14,14 +14,9 @@
  *
  * The space also holds the actors' clock (`shared-clock.ts`) and the table of clients that a fault
  * has cut off (`silences.ts`).
- *
- * A thread must have no pending `Atomics.waitAsync` when it exits. Before Node.js 22.16 and 24, a
- * notify at that moment can crash the process (nodejs/node#56236). See `forbidWaits`.
  */
 
-import { isMainThread } from 'node:worker_threads';
-import { addFenced, exchangeFenced, orFenced } from '../base/memory/fences.js';
-import { atExit } from '../base/runtime/exit.js';
+import { exchangeFenced, orFenced } from '../base/memory/fences.js';
 import type { Clock } from '../base/time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
@@ -58,10 +53,6 @@ const wordBytes = 4;
 // the doorbell, and word 1 holds the `ringReason` bits that other threads have set for the actor.
 const doorbellStride = 16;
 /**
- * The word of a doorbell's cache line that is 1 if the thread that waits on it is about to exit.
- */
-const forbiddenWord = 2;
-/**
  * The number of doorbells for threads that several actors share. They follow those of the actors.
  */
 const hostsMax = 32;
@@ -95,8 +86,7 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
     incarnations: new SharedArrayBuffer(actorsMax * wordBytes),
     doorbells: new SharedArrayBuffer((actorsMax + hostsMax) * wordBytes * doorbellStride),
     homes,
-    // The extra word counts changes to the pause states, so that a thread can wait for one.
-    pauses: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
+    pauses: new SharedArrayBuffer(actorsMax * wordBytes),
     // The extra word holds `quietMs`.
     waits: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
     clock: allocateClock(),
@@ -146,7 +136,6 @@ export class Space {
    * and with 0 once the actor is dead.
    */
   setIncarnation(id: ActorId, incarnation: number): void {
-    if (incarnation > 0) this.allowWaits(id);
     Atomics.store(this.#incarnations, id, incarnation);
     if (incarnation > 0) return;
     this.silences.of(id).clear();
@@ -276,48 +265,6 @@ export class Space {
   }
 
   /**
-   * @internal Cancels any wait on a doorbell. When this returns, no wait is pending and no other
-   * thread is in the middle of waking one, because V8 runs one notify at a time. Unlike `endWait`,
-   * it notifies even if the doorbell already reads awake, because the thread that set it may not
-   * have notified yet.
-   */
-  cancelWait(bell: ActorId): void {
-    exchangeFenced(this.#doorbells, bell * doorbellStride, bellAwake);
-    Atomics.notify(this.#doorbells, bell * doorbellStride);
-  }
-
-  /**
-   * @internal Cancels the asynchronous waits of a doorbell's thread, and prevents new ones. Call
-   * this before terminating that thread.
-   *
-   * A waiter first determines the value that it expects, then checks the forbidden flag, and then
-   * waits. This method sets the flag, then changes the value, and then notifies. A waiter that
-   * misses the flag therefore either sees a different value or is notified here.
-   */
-  forbidWaits(bell: ActorId): void {
-    Atomics.store(this.#doorbells, bell * doorbellStride + forbiddenWord, 1);
-    this.cancelWait(bell);
-    this.#endPauseWaits();
-  }
-
-  /** @internal Undoes `forbidWaits`, before the doorbell is given to a new thread. */
-  allowWaits(bell: ActorId): void {
-    Atomics.store(this.#doorbells, bell * doorbellStride + forbiddenWord, 0);
-  }
-
-  /**
-   * @internal Calls `forbidWaits` for this thread when it exits, unless the result is disposed
-   * first. The exit of the main thread or the supervisor's thread terminates other threads too, so
-   * it forbids the waits of all threads.
-   */
-  forbidWaitsAtExit(): Disposable {
-    return atExit('last', () => {
-      if (!isMainThread && this.#ownBell > supervisorId) this.forbidWaits(this.#ownBell);
-      else for (let bell = 0; bell < this.actorsMax + hostsMax; bell += 1) this.forbidWaits(bell);
-    });
-  }
-
-  /**
    * Gives an actor a turn without sending it a frame, for example when a full ring has space again.
    */
   remind(id: ActorId): void {
@@ -344,18 +291,7 @@ export class Space {
 
   /** Returns a promise for the next ring, or `undefined` if one has come since `announceSleep`. */
   waitForRing(id: ActorId): Promise<unknown> | undefined {
-    return this.#waitAsync(this.#doorbells, id * doorbellStride, bellAsleep);
-  }
-
-  /**
-   * Wraps `Atomics.waitAsync`. Returns `undefined` if the word does not have the expected value. In
-   * a thread that is about to exit, returns a promise that never resolves.
-   */
-  #waitAsync(words: Int32Array, at: number, value: number): Promise<unknown> | undefined {
-    const bell = Math.max(this.#ownBell, supervisorId);
-    const isForbidden = Atomics.load(this.#doorbells, bell * doorbellStride + forbiddenWord) === 1;
-    if (isForbidden) return new Promise(() => {});
-    const wait = Atomics.waitAsync(words, at, value);
+    const wait = Atomics.waitAsync(this.#doorbells, id * doorbellStride, bellAsleep);
     return wait.async ? wait.value : undefined;
   }
 
@@ -375,7 +311,6 @@ export class Space {
   resume(id: ActorId): void {
     Atomics.store(this.#pauses, id, running);
     Atomics.notify(this.#pauses, id);
-    this.#endPauseWaits();
   }
 
   isPaused(id: ActorId): boolean {
@@ -392,13 +327,12 @@ export class Space {
     if (Atomics.compareExchange(this.#pauses, id, pauseRequested, paused) !== pauseRequested)
       return false;
     Atomics.notify(this.#pauses, id);
-    this.#endPauseWaits();
     return true;
   }
 
   /** Resolves once a requested pause has taken effect, or the actor has been resumed. */
   async waitForPause(id: ActorId): Promise<void> {
-    await this.#whilePause(() => Atomics.load(this.#pauses, id) === pauseRequested);
+    await this.#whilePause(id, (state) => state === pauseRequested);
   }
 
   /** Like `waitForPause`, but blocks this thread for at most `timeoutMs`. */
@@ -408,24 +342,15 @@ export class Space {
 
   /** Resolves once the actor is not paused. */
   async whenResumed(id: ActorId): Promise<void> {
-    if (this.isPaused(id)) await this.#whilePause(() => this.isPaused(id));
+    if (this.isPaused(id)) await this.#whilePause(id, (state) => state !== running);
   }
 
-  /**
-   * Waits until `lasts` returns false. It waits on the change counter rather than the actor's own
-   * word, because `forbidWaits` can increment the counter without ending a pause.
-   */
-  async #whilePause(lasts: () => boolean): Promise<void> {
-    using _ = this.forbidWaitsAtExit();
+  /** Waits for as long as `lasts` is true of the actor's state in `pauses`. */
+  async #whilePause(id: ActorId, lasts: (state: number) => boolean): Promise<void> {
     for (;;) {
-      const changes = Atomics.load(this.#pauses, this.actorsMax);
-      if (!lasts()) return;
-      await this.#waitAsync(this.#pauses, this.actorsMax, changes);
+      const state = Atomics.load(this.#pauses, id);
+      if (!lasts(state)) return;
+      await Atomics.waitAsync(this.#pauses, id, state).value;
     }
-  }
-
-  #endPauseWaits(): void {
-    addFenced(this.#pauses, this.actorsMax, 1);
-    Atomics.notify(this.#pauses, this.actorsMax);
   }
 }

@@ -2,9 +2,8 @@
  * Tests `Loop`, which schedules the actors of one thread. A turn is one call of an actor's `turn()`
  * function. An idle loop sleeps until a sender rings its doorbell, a word in shared memory.
  *
- * Actors exchange messages called frames through bounded buffers. The loop sleeps in
- * `Atomics.waitAsync()`, which `forbidWaits()` disables before a thread is terminated. An
- * incarnation is one life of an actor between restarts.
+ * Actors exchange messages called frames through bounded buffers. An incarnation is one life of an
+ * actor between restarts.
  */
 import test from 'ava';
 import { Loop, type Runnable } from '../../src/actor/loop.js';
@@ -304,22 +303,4 @@ test('a loop whose last actor has left does not interfere with the next thread t
 
   t.not(next.waitForRing(mailbox.owner), undefined, 'the doorbell says that its thread is awake');
   space.remind(mailbox.owner);
-});
-
-test("after forbidWaits(), a thread no longer calls waitAsync(), but the actor's next incarnation does", (t) => {
-  const { space, mailbox } = pair();
-  const { owner } = mailbox;
-  const own = new Space(space.buffers);
-  own.listen(owner, () => {});
-  const openWaits = (): number => {
-    own.announceSleep(owner);
-    void own.waitForRing(owner);
-    return Atomics.notify(new Int32Array(space.buffers.doorbells), owner * 16);
-  };
-
-  space.forbidWaits(owner);
-  const before = openWaits();
-  space.setIncarnation(owner, 2);
-
-  t.deepEqual([before, openWaits()], [0, 1]);
 });

@@ -43,7 +43,6 @@ interface Execution {
 function startOwnThread(
   { id, worker, resourceLimits, inheritance }: ValidChildSpec,
   record: WorkerRecord,
-  space: Space,
 ): Execution {
   const { thread, exited } = startThread(worker, {
     ...inheritance,
@@ -56,17 +55,8 @@ function startOwnThread(
   thread.on('error', (thrown) => {
     error ??= thrown;
   });
-  let hasExited = false;
-  const ended = exited.then((exitCode) => {
-    hasExited = true;
-    return { error, exitCode };
-  });
-  const end = (): void => {
-    // After the exit, the actor's doorbell may already belong to its next incarnation.
-    if (hasExited) return;
-    space.forbidWaits(record.id);
-    void thread.terminate();
-  };
+  const ended = exited.then((exitCode) => ({ error, exitCode }));
+  const end = (): void => void thread.terminate();
   return { end, handles: [thread], ended };
 }
 
@@ -147,7 +137,7 @@ export class Thread implements Refable {
       const { host } = spec;
       this.#execution = host
         ? startAtHost(host, spec, workerRecord, clock)
-        : startOwnThread(spec, workerRecord, space);
+        : startOwnThread(spec, workerRecord);
     } catch (error) {
       port2.close();
       this.#error = error;
