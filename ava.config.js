@@ -17,8 +17,7 @@ import { readParts } from './test/runner/parts.js';
 import { rebuild, watchSources } from './test/runner/rebuild.js';
 
 /**
- * `BALSA_SOAK` is `1` for the soak, `full` for all seeds, `failed` for those of every run of CI,
- * and `short` for all tests at quick sizes.
+ * `BALSA_SOAK` is `1` for the soak, `full` for all seeds, and `failed` for those of every run of CI.
  */
 const mode = checkMode(process.env.BALSA_SOAK);
 const isSoak = mode !== undefined;

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 95
     container:
       # The script installs Debian's packages of Chromium and etcd.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests kill processes, whose children need an init process to reap them. Chromium and
       # some benchmarks need more than the default 64 MB of /dev/shm.
       options: --init --shm-size 2g

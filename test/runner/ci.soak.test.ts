@@ -25,13 +25,10 @@ const soakFiles = filesOf(testPaths(), { mode: '1' });
 /** A call that contains `FAIL` fails, one with `HANG` hangs, and one with `EDIT` changes a file. */
 const tool = `#!/bin/bash
 case "\${0##*/} $1" in
-  'node --version') echo "\${VERSION:-v20.20.0}"; exit ;;
+  'node --version') echo "\${VERSION:-v26.15.1}"; exit ;;
   'node --input-type=module') echo 1; exit ;;
   'node -e') cat >/dev/null; exit ;;
   'node test/runner/plan.js') exec "$NODE" "$@" ;;
-  'npm install') mkdir -p "$5/node_modules/node/bin"
-    printf '#!/bin/bash\\nVERSION=v%s exec "%s/node" "$@"' "\${6#node@}" "\${0%/*}" >"$5/node_modules/node/bin/node"
-    chmod +x "$5/node_modules/node/bin/node" ;;
 esac
 call="\${0##*/} $* [\${BALSA_SOAK-} \${BALSA_ONLY-}]"
 echo "$call\${BALSA_SEED:+ pinned}\${BALSA_QUICK:+ pinned}" >>"$CALLS"
@@ -113,12 +110,10 @@ test.serial(
       }
     }
     t.deepEqual(runs.flatMap(({ soaked }) => soaked).sort(), soakFiles);
-    const others = runs.flatMap(
-      ({ called }) => called.match(/--shard \d\/4|run\.js \w+|\[short/g) ?? [],
-    );
+    const others = runs.flatMap(({ called }) => called.match(/--shard \d\/4|run\.js \w+/g) ?? []);
     t.deepEqual(others.sort(), [
-      ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
-      ...['run.js bun', 'run.js deno', 'run.js f4595cf', 'run.js node', 'run.js node'],
+      ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4'],
+      ...['run.js bun', 'run.js deno', 'run.js f4595cf', 'run.js node'],
     ]);
   },
 );
@@ -143,7 +138,7 @@ test.serial(
     await refuses([], /\.ci\/turn has "next"/);
     write('test/new/a.soak.test.ts');
     await refuses([], /soak:new is in no part/);
-    write('.ci/parts.json', '["newest"]');
+    write('.ci/parts.json', '["platforms:node"]');
     await refuses([], /parts\.json cannot be read: expected a list of parts/);
   },
 );
@@ -179,12 +174,11 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
   t.regex(output, /commit \w{40} has passed the release check\n\d+ passed, 0 failed\n$/);
   t.deepEqual(soaked.sort(), soakFiles);
   t.notRegex(called, /\[full|pinned/);
-  const kinds =
-    /npm cit|test:slow|knip|managers\.js|npm start|--shard \S+|\w+\/run\.js \w+|\[short/g;
+  const kinds = /npm cit|test:slow|knip|managers\.js|npm start|--shard \S+|\w+\/run\.js \w+/g;
   t.deepEqual(called.match(kinds).sort(), [
-    ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short', 'knip'],
+    ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', 'knip'],
     ...['managers.js', 'npm cit', 'npm start'],
-    ...['arm64', 'bun', 'deno', 'node', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
+    ...['arm64', 'bun', 'deno', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
     ...['releases/run.js f4595cf', 'test:slow', 'tests/run.js f4595cf'],
   ]);
 });

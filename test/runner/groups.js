@@ -14,7 +14,6 @@ const root = fileURLToPath(new URL('../../', import.meta.url));
 const kinds = {
   quick: /(?<!\.soak)\.test\.ts$/,
   soak: /\.(?:soak|both)\.test\.ts$/,
-  all: /\.test\.ts$/,
 };
 
 /** In soak runs, these folders take so long that each of their subfolders is a group. */
@@ -76,10 +75,8 @@ const aloneInSoak = [
  * @returns {string | undefined}
  */
 export function checkMode(mode) {
-  if (mode === undefined || ['1', 'full', 'failed', 'short'].includes(mode)) return mode;
-  throw new RangeError(
-    `BALSA_SOAK is '${mode}'; expected 1, full, failed or short. Else unset it.`,
-  );
+  if (mode === undefined || ['1', 'full', 'failed'].includes(mode)) return mode;
+  throw new RangeError(`BALSA_SOAK is '${mode}'; expected 1, full or failed. Else unset it.`);
 }
 
 /**
@@ -105,7 +102,7 @@ export function groupOf(path, mode) {
  * @returns {string[]}
  */
 export function filesOf(paths, { mode, only = '' }) {
-  const kind = mode === undefined ? kinds.quick : mode === 'short' ? kinds.all : kinds.soak;
+  const kind = mode === undefined ? kinds.quick : kinds.soak;
   const files = paths.filter((path) => kind.test(path));
   const starts = only.split(',');
   const stranger = starts.find((start) => !files.some((path) => path.startsWith(start)));

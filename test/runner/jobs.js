@@ -21,22 +21,6 @@ export const releaseOnly = [
   `mixed:${previousRelease}`,
 ];
 
-/**
- * The tests that also run on the newest Node.js, because stored bytes must not depend on the V8
- * version, and virtual time uses private fields of timers.
- */
-export const newestFolders = [
-  ...[
-    'protocol',
-    'storage',
-    'old-formats',
-    'client/codec',
-    'releases/stored-',
-    'package/source-maps',
-  ],
-  ...['host', 'lab/test', 'base/time/clock'],
-];
-
 /** A change that touches these tests can break those of the last release. */
 const publicFolders = [
   ...['actor/', 'api/', 'cli/', 'cluster/', 'etcd/', 'features/', 'host/', 'lab/'],
@@ -57,9 +41,8 @@ const mutationShards = 4;
 export function rotatingJobs(paths) {
   const shards = Array.from({ length: mutationShards }, (_, at) => `${at + 1}/${mutationShards}`);
   return new Map([
-    ['newest', newestFolders],
     [`old-tests:${previousRelease}`, publicFolders],
-    ...['oldest', 'newest', 'bun', 'deno'].map((name) => [`platforms:${name}`, ['platforms/']]),
+    ...['node', 'bun', 'deno'].map((name) => [`platforms:${name}`, ['platforms/']]),
     ...shards.map((shard) => [`mutation:${shard}`, ['mutation/']]),
     ...Array.from(groupsOf(paths, { mode: '1' }), ([group, files]) => [`soak:${group}`, files]),
   ]);

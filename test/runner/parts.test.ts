@@ -50,7 +50,7 @@ test('successive values of .ci/turn cycle through the parts, ignoring whitespace
 });
 
 const parts = [
-  ['soak:a', 'newest', 'soak:b'],
+  ['soak:a', 'platforms:node', 'soak:b'],
   ['soak:c', 'platforms:bun'],
 ];
 
@@ -58,8 +58,14 @@ test('jobsOf() expands job names, part numbers and job kinds, and rejects any ot
   const named = (...names) => jobsOf(names, { parts, part: 2, isFull: false });
 
   t.deepEqual(named(), [...everyRun, 'soak:c', 'platforms:bun']);
-  t.deepEqual(named('checks', '1'), ['checks', 'soak:a', 'newest', 'soak:b']);
-  t.deepEqual(named('soak', 'platforms'), ['soak:a', 'soak:b', 'soak:c', 'platforms:bun']);
+  t.deepEqual(named('checks', '1'), ['checks', 'soak:a', 'platforms:node', 'soak:b']);
+  t.deepEqual(named('soak', 'platforms'), [
+    'soak:a',
+    'soak:b',
+    'soak:c',
+    'platforms:node',
+    'platforms:bun',
+  ]);
   for (const name of ['0', '3', 'soak:d', 'so', '']) {
     t.throws(() => named(name), { message: /expected a part from 1 to 2/ });
   }

@@ -19,7 +19,7 @@ export function rebuild(...flags) {
 
 /**
  * Gives `ava --watch` another `fs.watch`, which polls the sources. ava has no option for that, and
- * the recursive watcher of Node.js 20 crashes when a folder such as lib/ is removed.
+ * the recursive watcher of Node.js has crashed when a folder such as lib/ was removed.
  * @param {() => void} onChange
  */
 export function watchSources(onChange) {

@@ -30,7 +30,6 @@ const paths = ['a/plain.test.ts', 'a/x.both.test.ts', 'b/y.soak.test.ts', 'b/mod
 test("a file's suffix determines whether it runs in npm test, in the soak tests, or in both", (t) => {
   t.deepEqual(filesOf(paths, {}), ['a/plain.test.ts', 'a/x.both.test.ts']);
   t.deepEqual(filesOf(paths, { mode: '1' }), ['a/x.both.test.ts', 'b/y.soak.test.ts']);
-  t.deepEqual(filesOf(paths, { mode: 'short' }), paths.slice(0, 3));
 });
 
 test('BALSA_ONLY selects files, and rejects a name that matches none', (t) => {
@@ -39,7 +38,7 @@ test('BALSA_ONLY selects files, and rejects a name that matches none', (t) => {
 });
 
 test('BALSA_SOAK rejects an unknown mode', (t) => {
-  for (const mode of [undefined, '1', 'full', 'failed', 'short']) t.is(checkMode(mode), mode);
+  for (const mode of [undefined, '1', 'full', 'failed']) t.is(checkMode(mode), mode);
   for (const mode of ['', '0', 'Full']) t.throws(() => checkMode(mode), { message: /expected 1,/ });
 });
 
@@ -61,11 +60,13 @@ test("two test runs that select different files do not overwrite each other's ge
 test('a file whose comment says that it needs a separate process gets one', (t) => {
   const folder = join(root, 'test');
   const all = readdirSync(folder, { recursive: true, encoding: 'utf8' });
-  const asking = filesOf(all, { mode: 'short' }).filter((path) => {
-    return /The test has a file(?: to itself|, and so a process)/.test(
-      readFileSync(join(folder, path), 'utf8'),
-    );
-  });
+  const asking = all
+    .filter((path) => path.endsWith('.test.ts'))
+    .filter((path) => {
+      return /The test has a file(?: to itself|, and so a process)/.test(
+        readFileSync(join(folder, path), 'utf8'),
+      );
+    });
 
   t.true(asking.length > 0);
   for (const path of asking) t.is(`${groupOf(path, '1')}.test.ts`, path);

@@ -26,8 +26,8 @@ export interface SeedCounts {
   readonly first?: number;
 }
 
-const depths: Record<string, Depth> = { short: 'quick', failed: 'failed', full: 'full' };
-const depth: Depth = depths[process.env['BALSA_SOAK'] ?? 'short'] ?? 'rotating';
+const depths: Record<string, Depth> = { '': 'quick', failed: 'failed', full: 'full' };
+const depth: Depth = depths[process.env['BALSA_SOAK'] ?? ''] ?? 'rotating';
 
 /** The number of soak runs that together use as many seeds as a full run. */
 const rotations = 20;

@@ -9,7 +9,7 @@ import ava from 'ava';
 
 type Register = typeof ava.serial.skip;
 
-const isSoak = (process.env['BALSA_SOAK'] ?? 'short') !== 'short';
+const isSoak = process.env['BALSA_SOAK'] !== undefined;
 /** Set by ava.config.js, unless the command names files, in which case all their tests run. */
 const isQuick = process.env['BALSA_QUICK'] !== undefined;
 
