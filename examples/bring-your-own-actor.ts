@@ -50,7 +50,7 @@ async function main(): Promise<void> {
 
   const child = await supervisor.start({
     id: 'counter',
-    // The JavaScript form of this file: a thread of Node.js 20 cannot start from TypeScript.
+    // The compiled form of this file, because Node.js runs no TypeScript inside node_modules.
     worker: new URL('./bring-your-own-actor.js', import.meta.url),
     restart: 'permanent',
     // Shared memory that this thread made: what is counted in it outlives the actor's thread.

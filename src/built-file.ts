@@ -26,8 +26,8 @@ export function embeddedText(base64: string): string {
 /**
  * Returns the options for a Piscina pool whose threads run `worker`.
  *
- * Piscina tries `require` first, and Node.js 20 can abort the whole process if a thread is
- * terminated while it requires an ES module. The flag `--no-experimental-require-module` makes
+ * Piscina tries `require` first, and Node.js has aborted whole processes when a thread was
+ * terminated while it required an ES module. The flag `--no-experimental-require-module` makes
  * Piscina use `import` instead. The threads do not inherit the command-line options of the process.
  * Deno rejects the flag, so it is passed only on Node.js.
  */

@@ -10,7 +10,6 @@
  * point `balsa/worker` is the script that the node threads run. The option `worker` takes the URL
  * of a copy of that script.
  */
-import './base/runtime/disposal.js';
 
 export type { CodecName } from './api/codec.js';
 export { onceRange } from './api/once-records.js';

@@ -163,7 +163,7 @@ function runCount([first]: readonly MeasuredExample[]): number {
 
 /**
  * Returns a section's provenance line, such as `Measured at commit 1234abcd in 3 runs: AMD EPYC, 2
- * cores, 24 GiB, linux x64, Node.js v20.1.`
+ * cores, 24 GiB, linux x64, Node.js v26.15.1.`
  */
 function provenanceOf(measured: readonly MeasuredExample[]): string {
   const { cpu, cores, memoryBytes, system, node } = describeMachine();

@@ -16,7 +16,6 @@
  * links across restarts, but frames from or to an earlier incarnation are dropped. A _guest_ is an
  * actor in a thread that the supervisor did not start.
  */
-import '../base/runtime/disposal.js';
 
 // Where to find things:
 //

@@ -4,8 +4,8 @@
  *
  * An async stack trace lists all async functions that are awaiting the current one. Each callback
  * therefore runs inside a uniquely named wrapper function (a `Runner`), and `enclosing` searches the
- * stack for those names. `AsyncLocalStorage` is not used because on Node.js 20 it slows down every
- * promise in the thread, and because background work that a callback starts would inherit it.
+ * stack for those names. `AsyncLocalStorage` is not used because background work that a
+ * callback starts would inherit it.
  *
  * A trace lists the callbacks that made the call or are awaiting it, even if other code started the
  * call. A trace can also miss a callback, because it ends at a timer, at an event and at a promise

@@ -10,7 +10,6 @@
  * as an HTML page. To check the calls of any other object against your own sequential `Model`, use
  * `checkCalls`.
  */
-import '../base/runtime/disposal.js';
 
 export { type CallsResult, type CheckOptions, checkCalls } from './check/call-check.js';
 export { type EventType, formatEvent, type HistoryEvent, type Nanoseconds } from './check/event.js';

@@ -182,8 +182,7 @@ test.serial(
 
     t.regex(
       describe(Object.assign(value, Object.fromEntries(wide(1)))),
-      // Node.js 26 labels a proxy.
-      /^{ proxy: (?:{}|Proxy\({}\)), a: \[Getter]/,
+      /^{ proxy: Proxy\({}\), a: \[Getter]/,
     );
   },
 );

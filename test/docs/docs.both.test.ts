@@ -79,17 +79,6 @@ const withExamples = pages.filter(
     examplesOf(page).some(({ file }) => file === undefined),
 );
 
-// Readers run JavaScript examples without a compiler. This also covers pages that only the soak runs.
-test('no JavaScript example needs the `using` syntax, which Node.js 20 lacks', (t) => {
-  const found = pages.flatMap((page) =>
-    examplesOf(page)
-      .filter(({ text, isTypeScript }) => !isTypeScript && /^\s*(?:await )?using \w+ =/m.test(text))
-      .map(({ line }) => `${page.path}:${line}`),
-  );
-
-  t.deepEqual(found, []);
-});
-
 test('the search for examples covers the README and the subfolders of docs/', (t) => {
   const paths = withExamples.map(({ path }) => path);
 

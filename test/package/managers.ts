@@ -5,7 +5,7 @@
  *     node dist/test/package/managers.js [WORDS...]
  *
  * With WORDS, it runs only the checks whose name contains one of them. test/projects/managers has
- * the versions of the package managers. npm 12 needs Node.js 22.22 or newer.
+ * the versions of the package managers.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

@@ -55,8 +55,8 @@ test('an error with a cause is decoded, whether Node.js 20 or a later version st
   }
 });
 
-test('cas can compare a stored RegExp, even if this Node.js version cannot compile it', (t) => {
-  // (?i:a), which needs Node.js 23.
+test('cas can compare a stored RegExp that has a modifier group', (t) => {
+  // (?i:a)
   const bytes = stored('522206283f693a612900');
 
   t.true(isSameValue(bytes, Buffer.from('07110806283f693a61290800', 'hex')));

@@ -390,10 +390,7 @@ test('a decoded Uint8Array is unaffected by writes to its source or to another d
   }
 });
 
-/**
- * Tries to transfer a buffer. If it is untransferable, Node.js 20 copies it and later versions
- * throw.
- */
+/** Tries to transfer a buffer, and does nothing if it is untransferable. */
 function transfer(memory: ArrayBuffer): void {
   const { port1, port2 } = new MessageChannel();
   try {

@@ -114,7 +114,6 @@ export const importTable: ImportTable = {
     'client',
     'protocol',
     'network',
-    'base/runtime/disposal',
     'base/errors',
     'base/time/waiting',
   ],
@@ -320,7 +319,7 @@ export const importTable: ImportTable = {
   ],
   'lab/measure': leaves,
   'lab/recording': ['raft (types)', 'raft/quorum', 'lab/check', 'lab/faults'],
-  lab: ['lab/check', 'base/runtime/disposal'],
+  lab: ['lab/check'],
   cli: ['*'],
   // The remaining modules are outside the library. Only `cli`, the worker threads and the tests use
   // its internals.

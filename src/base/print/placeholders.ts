@@ -21,10 +21,7 @@ const leafKinds: readonly ((value: object) => boolean)[] = [
   ...[types.isSetIterator, types.isModuleNamespaceObject, types.isArgumentsObject],
 ];
 
-/**
- * Whether a value is an error. `instanceof` is needed because in Node.js 20 a `DOMException` is not
- * a native error.
- */
+/** Whether a value is an error. `instanceof` finds those that no `Error` constructor has made. */
 export function isError(value: object): value is Error {
   return types.isNativeError(value) || value instanceof Error;
 }

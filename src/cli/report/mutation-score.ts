@@ -17,7 +17,7 @@ export interface MutationScore {
   /** How long the whole run took. */
   readonly minutes: number;
   readonly commit: string;
-  /** The hardware and runtime, such as `2 cores of AMD EPYC, linux x64, Node.js v20.20.2`. */
+  /** The hardware and runtime, such as `2 cores of AMD EPYC, linux x64, Node.js v26.15.1`. */
   readonly machine: string;
   /** The total simulated time over all bugs. */
   readonly simulatedHours: number;

@@ -168,7 +168,7 @@ function defaultPdfPath(html: string): string {
 }
 
 /**
- * Describes the machine and code, as in `AMD EPYC, 2 cores, linux x64, Node.js v20.20.2, commit
+ * Describes the machine and code, as in `AMD EPYC, 2 cores, linux x64, Node.js v26.15.1, commit
  * 1234abcd`.
  */
 async function originOfFigures(): Promise<string> {

@@ -15,7 +15,6 @@
  * detects without a search.
  */
 import type { Nanoseconds } from './event.js';
-import { groupBy } from './groups.js';
 import { fullLabelOf, locationOf } from './label.js';
 import { compareTimes, type Operation } from './operation.js';
 import { byCompletion, type Contradiction, type SearchOperations } from './retries.js';
@@ -43,7 +42,7 @@ export function withFences(searched: SearchOperations): SearchOperations {
   const unlocks = [...searched.keys()].filter(
     ({ op, outcome }) => op === 'unlock' && outcome !== 'fail',
   );
-  for (const calls of groupBy(unlocks, ({ key, value }) => `${value} ${key}`).values()) {
+  for (const calls of Map.groupBy(unlocks, ({ key, value }) => `${value} ${key}`).values()) {
     const [first] = calls;
     if (!first || !calls.some(({ invocation }) => invocation.isForced)) continue;
     const [done = first] = calls.filter(({ outcome }) => outcome === 'ok').sort(byCompletion);
@@ -86,7 +85,7 @@ function lockLossFinder(
     highest.set(fence.name, fence.token);
     return true;
   });
-  const byName = groupBy(proofs, ({ key, invocation }) => invocation.fencedBy?.name ?? key);
+  const byName = Map.groupBy(proofs, ({ key, invocation }) => invocation.fencedBy?.name ?? key);
   return (write) => {
     const fence = fenceOf(write);
     if (fence === undefined) return undefined;

@@ -8,14 +8,13 @@
  * must also come from the client that made that call. Any client may use a token to fence a write.
  * If the history has no call of the lock at all, `fences.ts` can only compare the writes' tokens.
  */
-import { groupBy } from './groups.js';
 import { fullLabelOf, locationOf } from './label.js';
 import type { Operation } from './operation.js';
 
 /** Returns the calls that cannot have taken effect with their token, each with the reason. */
 export function tokenMisuses(operations: readonly Operation[]): Map<Operation, string> {
   const locks = operations.filter(({ op, outcome }) => op === 'lock' && outcome !== 'fail');
-  const grants = groupBy(locks, ({ key, result }) => `${result} ${key}`);
+  const grants = Map.groupBy(locks, ({ key, result }) => `${result} ${key}`);
   const recorded = new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])));
   const isSameClient = clientMatcher(operations);
   const misuses = new Map<Operation, string>();
@@ -46,7 +45,7 @@ export function tokenMisuses(operations: readonly Operation[]): Map<Operation, s
 function clientMatcher(
   operations: readonly Operation[],
 ): (earlier: Operation, later: Operation) => boolean {
-  const doubts = groupBy(
+  const doubts = Map.groupBy(
     operations.filter(({ outcome, completion }) => outcome === 'info' || completion?.isSettled),
     ({ process }) => process,
   );

@@ -10,7 +10,6 @@
  * whose check fails. In this respect, idempotency keys differ from named writes (`retries.ts`).
  */
 import { keyUsed, precondition } from './event.js';
-import { groupBy } from './groups.js';
 import { fullLabelOf, locationOf } from './label.js';
 import { compareTimes, type Operation, requestOf } from './operation.js';
 import {
@@ -36,7 +35,7 @@ export function mergeByOnceKey(searched: SearchOperations): SearchOperations {
     const [response] = responses;
     if (response === undefined) {
       const unknowns = attempts.filter(({ outcome }) => outcome === 'info');
-      for (const [first] of groupBy(unknowns, writeIdentityOf).values())
+      for (const [first] of Map.groupBy(unknowns, writeIdentityOf).values())
         if (first) all.set(first, first);
     } else {
       const first = attempts.find((call) => mayBeOriginal(call, response)) ?? response;
@@ -111,7 +110,7 @@ function violationOf(
 
 function byKey(operations: Iterable<Operation>): Iterable<Operation[]> {
   const keyed = [...operations].filter(({ invocation }) => invocation.onceKey != null);
-  return groupBy(keyed, ({ invocation }) => invocation.onceKey).values();
+  return Map.groupBy(keyed, ({ invocation }) => invocation.onceKey).values();
 }
 
 /** Returns a string that is equal for two calls exactly if they are the same write. */

@@ -8,7 +8,6 @@
  * keys. Each key then goes to `checkRegister`. Otherwise the whole store is a single part, which
  * goes to `checkStore`.
  */
-import { groupBy } from './groups.js';
 import { failsWithoutCondition, type Operation } from './operation.js';
 import { checkRegister } from './register/register-check.js';
 import { type RegisterProblem, registerProblem } from './register/register-problem.js';
@@ -52,7 +51,7 @@ export type PartProblem = RegisterProblem | readonly Operation[];
 
 export function partsOf(operations: readonly Operation[]): Part[] {
   if (operations.some(needsWholeStore)) return [{ key: undefined, operations }];
-  const keys = groupBy(operations, ({ key }) => key);
+  const keys = Map.groupBy(operations, ({ key }) => key);
   return Array.from(keys, ([key, group]) => ({ key, operations: group }));
 }
 

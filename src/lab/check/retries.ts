@@ -15,7 +15,6 @@
  * whose result is then recorded as the outcome, marked `isSettled`.
  */
 import { precondition } from './event.js';
-import { groupBy } from './groups.js';
 import { canonicalJson } from './json.js';
 import { fullLabelOf, locationOf } from './label.js';
 import { compareTimes, type Operation } from './operation.js';
@@ -75,7 +74,7 @@ export function findInconsistentRetry(operations: readonly Operation[]): Contrad
 
 function writesOf(operations: readonly Operation[]): Map<string | undefined, Operation[]> {
   const named = operations.filter(({ invocation }) => typeof invocation.writeName === 'string');
-  return groupBy(named, ({ invocation }) => invocation.writeName);
+  return Map.groupBy(named, ({ invocation }) => invocation.writeName);
 }
 
 /** Whether the store evaluated the write: it either applied it or found its condition false. */

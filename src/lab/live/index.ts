@@ -12,6 +12,5 @@
  * All three use the `LiveCluster` interface, so the cluster can run in this process or in another
  * one (`attached-cluster.ts`).
  */
-import '../../base/runtime/disposal.js';
 
 export { type Dashboard, type DashboardOptions, dashboard } from './dashboard.js';

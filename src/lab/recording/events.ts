@@ -3,7 +3,6 @@
  * web dashboard plays back. Fault events come from the updates of the nemesis (the fault injector),
  * call events from the clients' history, and throughput and latency events from those calls.
  */
-import { groupBy } from '../check/groups.js';
 import { clientOf, fullLabelOf } from '../check/label.js';
 import type { Operation } from '../check/operation.js';
 import type { FaultUpdate } from '../faults/nemesis.js';
@@ -68,7 +67,7 @@ const loadEveryMs = 250;
  */
 export function loadEvents(calls: readonly (CallEvent & At)[]): (LoadEvent & At)[] {
   const slotOf = ({ at }: At): number => Math.ceil(at / loadEveryMs);
-  const groups = groupBy(calls, slotOf);
+  const groups = Map.groupBy(calls, slotOf);
   const [first, last] = [calls[0], calls.at(-1)];
   if (first === undefined || last === undefined) return [];
   return Array.from({ length: slotOf(last) - slotOf(first) + 1 }, (_, number) => {

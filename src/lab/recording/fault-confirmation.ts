@@ -8,7 +8,6 @@
  */
 
 import { hasQuorum } from '../../raft/quorum.js';
-import { groupBy } from '../check/groups.js';
 import { leadersOf } from './headline.js';
 import type { Order } from './live.js';
 import type { Scene } from './scene.js';
@@ -36,7 +35,7 @@ const effects = {
  * prompts.
  */
 export function confirmationFor(orders: readonly Order[], scene: Scene): string | undefined {
-  const prompts = [...groupBy(orders, ({ order }) => order).values()].flatMap((group) => {
+  const prompts = [...Map.groupBy(orders, ({ order }) => order).values()].flatMap((group) => {
     const action = actionOf(group[0] as Order, group.length);
     return action === undefined ? [] : `${action}? ${consequenceOf(group, scene)}`;
   });

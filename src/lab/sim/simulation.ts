@@ -28,7 +28,6 @@
  */
 
 import type { HistoryEvent } from '../check/event.js';
-import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
 import { faultEvent } from '../recording/events.js';
 import { lostCalls } from './checks/lost-calls.js';
@@ -238,7 +237,7 @@ class Simulation {
   }
 
   #createProcesses(operations: readonly PlannedOperation[]): ClientProcess[] {
-    const plans = groupBy(operations, ({ process }) => process);
+    const plans = Map.groupBy(operations, ({ process }) => process);
     const { clients } = this.#world;
     const { safetyMs } = this.#scenario;
     return [...plans].flatMap(([process, plan]) => {

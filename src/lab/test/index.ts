@@ -18,7 +18,6 @@
  *    `order.ts` varies their order.
  * 6. `machines/` checks the user's custom state machines for nondeterminism.
  */
-import '../../base/runtime/disposal.js';
 
 export type { CoveredCall, SimulationCoverage } from './coverage.js';
 export type { FaultName } from './faults/names.js';

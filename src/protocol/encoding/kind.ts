@@ -45,8 +45,8 @@ export function kindOf(value: object, prototype: object | null = prototypeOf(val
   if (types.isMap(value)) return 'map';
   if (types.isSet(value)) return 'set';
   const tag = tagOf.call(value);
-  // Check this before `isNativeError`: since Node.js 22, a DOMException is also a native error, but
-  // has no own `message` property.
+  // Check this before `isNativeError`, because a DOMException is also a native error, but has no
+  // own `message` property.
   if (
     tag === '[object DOMException]' ||
     (tag !== '[object Object]' && extendsDomException(prototype))

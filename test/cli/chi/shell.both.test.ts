@@ -109,7 +109,6 @@ soak(
     person.type('show_queue\rshow_queu');
     await person.sees('> show_queu');
 
-    // One key by itself: Node.js 20 appends pasted text wherever the cursor is.
     person.type('e');
     await person.sees('e');
     person.type(`\r${controlD}`);

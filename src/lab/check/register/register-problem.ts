@@ -21,7 +21,6 @@
  */
 import { never, type Positions, positionsOf } from '../entry-list.js';
 import { precondition } from '../event.js';
-import { groupBy } from '../groups.js';
 import type { Operation } from '../operation.js';
 import { absent, ValueTable } from '../values.js';
 
@@ -154,7 +153,7 @@ function actOf(operation: Operation, source: number, values: ValueTable): Act | 
  */
 function selectUseful(optional: readonly Act[], required: readonly Act[]): Act[] {
   if (required.some(({ avoids }) => avoids !== none)) return [...optional];
-  const writers = groupBy(optional, ({ writes }) => writes);
+  const writers = Map.groupBy(optional, ({ writes }) => writes);
   const needed = new Set(required.map(({ needs }) => needs));
   const useful = new Set<Act>();
   // Iterating a `Set` also visits the values that are added during the loop.

@@ -25,7 +25,6 @@
  *    they outnumber them by more, there is no linearization.
  */
 import { EntryList } from '../entry-list.js';
-import { groupBy } from '../groups.js';
 import type { SearchSpace } from '../search.js';
 import { absent } from '../values.js';
 import { none, type RegisterProblem } from './register-problem.js';
@@ -91,7 +90,7 @@ export class RegisterSpace implements SearchSpace {
     for (let operation = 0; operation < this.count; operation++) this.#tally(operation, 1);
     this.#groups = writeGroupsOf(problem);
     const kinds = [...new Set(this.#groups)].filter((kind) => kind !== undefined);
-    this.#groupsByWrites = groupBy(kinds, ({ writes }) => writes);
+    this.#groupsByWrites = Map.groupBy(kinds, ({ writes }) => writes);
   }
 
   step(state: number, operation: number): number {

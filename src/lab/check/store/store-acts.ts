@@ -12,7 +12,6 @@
  */
 import { type Nanoseconds, precondition } from '../event.js';
 import { conditionsOfStep, isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
-import { groupBy } from '../groups.js';
 import type { Json } from '../json.js';
 import type { Operation } from '../operation.js';
 import { absent, ValueTable } from '../values.js';
@@ -71,7 +70,7 @@ export class Translation {
       list.filter((part) => part.op === 'set' && part.leaseId),
     );
     this.#leased = new Map(
-      [...groupBy(leasedSets as SetStep[], ({ leaseId }) => leaseId ?? '')].map(
+      [...Map.groupBy(leasedSets as SetStep[], ({ leaseId }) => leaseId ?? '')].map(
         ([leaseId, sets]) => {
           const keys = new Set(sets.map(({ key }) => this.keys.of(key)));
           return [leaseId, [...keys].sort((a, b) => a - b)];
@@ -80,7 +79,7 @@ export class Translation {
     );
     const locks = operations.filter(({ op, outcome }) => op === 'lock' && outcome === 'ok');
     this.#locks = new Map(
-      [...groupBy(locks, ({ key }) => key)].map(([name, group]) => {
+      [...Map.groupBy(locks, ({ key }) => key)].map(([name, group]) => {
         const tokens = group.map(({ result }) => result as number).sort((a, b) => a - b);
         return [name, new Map(tokens.map((token, at) => [token, tokens[at - 1] ?? 0]))];
       }),

@@ -17,7 +17,6 @@
  *    every subset of the due keys would have to be tried.
  */
 import { EntryList, never } from '../entry-list.js';
-import { groupBy } from '../groups.js';
 import { fullLabelOf, locationOf } from '../label.js';
 import type { SearchSpace } from '../search.js';
 import { certainlyWrites, dependsOnTtl, type KeyNumbers, writtenKeys } from './steps.js';
@@ -164,7 +163,7 @@ export class StoreSpace implements SearchSpace {
       const after = this.step(state, act);
       return stuck.some((other) => this.#try(after, other) !== impossible);
     };
-    const groups = groupBy(candidates, helps);
+    const groups = Map.groupBy(candidates, helps);
     return [...(groups.get(true) ?? []), ...(groups.get(false) ?? [])];
   }
 

@@ -2,7 +2,6 @@
  * Provides test cases for the virtual timers, dates and random numbers that simulated code sees.
  * They are run with and without fake timers, under several test runners.
  */
-import '../../../../src/base/runtime/disposal.js';
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import crypto from 'node:crypto';
