@@ -89,8 +89,8 @@ export interface Sim {
    */
   crash(this: void, name: string): void;
   /**
-   * Sets the wall clock (`Date`) of the client `name` ahead by `byMs` milliseconds. A negative
-   * value sets it behind. The offset replaces any earlier one.
+   * Sets the wall clock (`Date` and `Temporal.Now`) of the client `name` ahead by `byMs`
+   * milliseconds. A negative value sets it behind. The offset replaces any earlier one.
    */
   skewClock(this: void, name: string, byMs: number): void;
   /**

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { pbkdf2, randomBytes, randomUUID } from 'node:crypto';
+import { pbkdf2, pbkdf2Sync, randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile, readFileSync } from 'node:fs';
 import files from 'node:fs/promises';
@@ -13,7 +13,7 @@ import { createRequire } from 'node:module';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setTimeout as importedTimeout } from 'node:timers';
 import { setTimeout as importedSleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
+import util, { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { gzip, gzipSync } from 'node:zlib';
 import test from 'ava';
@@ -33,6 +33,7 @@ const kept = {
   setTimeout,
   setImmediate,
   Date,
+  instant: Temporal.Now.instant,
   promisified: promisify(setTimeout),
   required: createRequire(import.meta.url)('node:timers/promises').setTimeout,
 };
@@ -60,12 +61,12 @@ test.serial(
       await new Promise((resolve) => kept.setTimeout(resolve, hourMs));
       await new Promise((resolve) => importedTimeout(resolve, hourMs));
       await new Promise((resolve) => kept.setImmediate(resolve));
-      return [kept.Date.now(), randomUUID()];
+      return [kept.Date.now(), kept.instant().epochMilliseconds, randomUUID()];
     };
 
     const first = await simulated(work);
 
-    t.is(first[0], startMs + 5 * hourMs);
+    t.deepEqual(first.slice(0, 2), [startMs + 5 * hourMs, startMs + 5 * hourMs]);
     t.deepEqual(await simulated(work), first);
     t.not(randomUUID(), randomUUID());
   },
@@ -102,6 +103,7 @@ test.serial(
     t.true(Math.random() >= 0);
     const date = new Date();
     t.true(Math.min(Date.now(), date.getTime(), wallClockMs()) > Date.UTC(2020, 0));
+    t.true(Temporal.Now.plainDateISO().year >= 2020);
     await wait(1);
     t.is(world.timers.size, 0);
     t.deepEqual(globals(), before, 'between seeds, nothing is covered');
@@ -230,6 +232,7 @@ const realWork: [string, () => Promise<unknown>][] = [
     'an asynchronous crypto operation',
     () => new Promise((resolve) => pbkdf2('a', 'b', 9, 8, 'sha1', resolve)),
   ],
+  ['an asynchronous crypto operation', () => crypto.subtle.digest('SHA-256', Buffer.alloc(1))],
   ['a zlib operation', () => new Promise((resolve) => gzip('text', resolve))],
   ['a child process', () => once(execFile(process.execPath, ['--version']), 'exit')],
   ['a worker thread', () => once(new Worker('', { eval: true, execArgv: [] }), 'exit')],
@@ -271,7 +274,25 @@ test.serial(
     const world = new SmallWorld();
 
     await world.run(() => [readFileSync(thisFile), randomBytes(8), gzipSync('text')]);
+    await world.run(() => pbkdf2Sync('a', 'b', 9, 8, 'sha1'));
 
     t.deepEqual(world.begun, []);
   },
 );
+
+test.serial('util.debounce() waits in virtual time', async (t) => {
+  t.is(await simulated(util.debounce(() => performance.now(), hourMs)), hourMs);
+});
+
+test.serial('util.throttle() fails the run when it delays a call by the real clock', async (t) => {
+  const world = new SmallWorld();
+  const throttled = util.throttle(() => {}, 1, hourMs);
+  t.teardown(() => throttled.cancel());
+
+  await world.run(throttled);
+  t.deepEqual(world.failures, []);
+  await world.run(() => void throttled().catch(() => {}));
+
+  t.like(world.failures, [{ code: 'RAFT_SIMULATION_STUCK' }]);
+  t.regex(String(world.failures), /util\.throttle\(\) \(at ambient\.test/);
+});

@@ -1,8 +1,8 @@
 /**
  * Lists the global functions that read a clock or generate random values, such as `Date.now`,
- * `process.hrtime` and `Math.random`, each with the replacement that code inside `simulate` gets.
- * The replacements use the virtual time and seeded randomness of the caller's `SimulationContext`.
- * `global-proxies.ts` installs them as proxies.
+ * `Temporal.Now.instant` and `Math.random`, each with the replacement that code inside `simulate`
+ * gets. The replacements use the virtual time and seeded randomness of the caller's
+ * `SimulationContext`. `global-proxies.ts` installs them as proxies.
  */
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
@@ -47,12 +47,14 @@ export const clockAndRandomFunctions: readonly ProxyTarget[] = [
   { owner: () => Date, name: 'now', call: dateMs },
   { owner: () => originalDate, name: 'now', call: dateMs },
   { owner: () => mainRealm.Date, name: 'now', call: dateMs },
+  ...[...new Set([globalThis, mainRealm])].flatMap(temporalClocks),
   { owner: () => globalThis.performance, name: 'now', call: nowMs },
   { owner: () => mainPerformance, name: 'now', call: nowMs },
   { owner: () => Math, name: 'random', call: random },
   { owner: () => mainRealm.Math, name: 'random', call: random },
   { owner: () => crypto, name: 'randomUUID', call: uuid },
   { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
+  { owner: () => crypto, name: 'randomUUIDv7', call: timeOrderedUuid },
   ...cryptoFunctions,
   ...processes.flatMap((owner): ProxyTarget[] => [
     { owner: () => owner, name: 'hrtime', call: timePair },
@@ -67,6 +69,32 @@ export const clockAndRandomFunctions: readonly ProxyTarget[] = [
 
 function dateMs(simulationContext: SimulationContext): number {
   return Math.floor(simulationContext.calendarMs());
+}
+
+/** Lists the functions of a realm's `Temporal.Now` that read the clock. */
+function temporalClocks(realm: typeof globalThis): ProxyTarget[] {
+  const original = realm.Temporal;
+  // Node.js can be built without Temporal.
+  if (original === undefined) return [];
+  const instant = (simulationContext: SimulationContext): Temporal.Instant =>
+    original.Instant.fromEpochMilliseconds(dateMs(simulationContext));
+  const zoned = (
+    simulationContext: SimulationContext,
+    [zone = original.Now.timeZoneId()]: unknown[],
+  ): Temporal.ZonedDateTime =>
+    instant(simulationContext).toZonedDateTimeISO(zone as Temporal.TimeZoneLike);
+  const calls: Record<string, ProxyTarget['call']> = {
+    instant,
+    zonedDateTimeISO: zoned,
+    plainDateTimeISO: (simulationContext, args) => zoned(simulationContext, args).toPlainDateTime(),
+    plainDateISO: (simulationContext, args) => zoned(simulationContext, args).toPlainDate(),
+    plainTimeISO: (simulationContext, args) => zoned(simulationContext, args).toPlainTime(),
+  };
+  // Fake timers may replace the global, while a module keeps the original.
+  return Object.entries(calls).flatMap(([name, call]) => [
+    { owner: () => realm.Temporal?.Now, name, call },
+    { owner: () => original.Now, name, call },
+  ]);
 }
 
 function nanoseconds(simulationContext: SimulationContext): bigint {
@@ -89,4 +117,11 @@ function uuid(simulationContext: SimulationContext): string {
     (from + Math.floor(simulationContext.random() * count)).toString(16);
   const digits = (length: number): string => Array.from({ length }, () => digit(0, 16)).join('');
   return `${digits(8)}-${digits(4)}-4${digits(3)}-${digit(8, 4)}${digits(3)}-${digits(12)}`;
+}
+
+/** Generates a version 7 UUID, which starts with a 48-bit timestamp (RFC 9562, section 5.7). */
+function timeOrderedUuid(simulationContext: SimulationContext): string {
+  const timestamp = BigInt.asUintN(48, BigInt(dateMs(simulationContext)));
+  const digits = timestamp.toString(16).padStart(12, '0');
+  return uuid(simulationContext).replace(/^.{14}4/, `${digits.slice(0, 8)}-${digits.slice(8)}-7`);
 }

@@ -18,7 +18,7 @@ export interface SimulationContext {
    * `process.uptime`.
    */
   nowMs(): number;
-  /** Returns the wall-clock time for `Date`. It may have a fractional part. */
+  /** Returns the wall-clock time for `Date` and `Temporal.Now`. It may have a fractional part. */
   calendarMs(): number;
   /**
    * Returns a number in [0, 1), for `Math.random` and for `crypto` functions such as `randomUUID`.

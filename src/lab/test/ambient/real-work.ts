@@ -6,10 +6,11 @@
  * The async hook in `ambient.ts` passes new async resources to `RealWork`, which recognizes them by
  * their type and tracks them until they finish.
  *
- * Three kinds of real work are not detected: `crypto.subtle` operations on Node.js 24, a watch that
- * was opened on a real store before the simulation, and a promise that non-simulated code settles.
+ * Two kinds of real work are not detected: a watch that was opened on a real store before the
+ * simulation, and a promise that non-simulated code settles, such as that of `Atomics.waitAsync`.
  */
 import { createHook } from 'node:async_hooks';
+import { RaftError } from '../../../base/errors.js';
 import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.js';
 import type { SimulationContext } from './context.js';
 
@@ -25,8 +26,11 @@ interface Kind {
   /** Matches the async resource types of this kind of work. */
   readonly types: RegExp;
   readonly what: string;
-  /** Whether the work is unfinished. `wasCalled` says whether the resource's callback has run. */
-  readonly isBusy: (native: Native, wasCalled: boolean) => boolean;
+  /**
+   * Whether the work is unfinished. `wasCalled` says whether the resource's callback has run, and
+   * `trace` shows where the resource was created.
+   */
+  readonly isBusy: (native: Native, wasCalled: boolean, trace: Error) => boolean;
 }
 
 interface Work {
@@ -38,7 +42,7 @@ interface Work {
 
 const request: Kind['isBusy'] = (_, wasCalled) => !wasCalled;
 /** A handle is busy while it is ref'd. Closed handles and idle pooled sockets are not ref'd. */
-const handle: Kind['isBusy'] = (native) => native.hasRef?.() === true;
+const handle = (native: Native): boolean => native.hasRef?.() === true;
 
 const kinds: readonly Kind[] = [
   { types: /^(?:FSREQ|FILEHANDLECLOSEREQ)/, what: 'file I/O', isBusy: request },
@@ -48,7 +52,7 @@ const kinds: readonly Kind[] = [
   { types: /^HTTPCLIENTREQUEST$/, what: 'an HTTP request', isBusy: request },
   // The first `console.log` may open a pipe, but never reads from it, so count only pipes being
   // read.
-  { types: /^PIPEWRAP$/, what: 'a pipe', isBusy: (pipe) => !!pipe.reading && handle(pipe, false) },
+  { types: /^PIPEWRAP$/, what: 'a pipe', isBusy: (pipe) => !!pipe.reading && handle(pipe) },
   { types: /^PROCESSWRAP$/, what: 'a child process', isBusy: handle },
   { types: /^WORKER$/, what: 'a worker thread', isBusy: handle },
   { types: /^MESSAGEPORT$/, what: 'a message port', isBusy: handle },
@@ -56,7 +60,9 @@ const kinds: readonly Kind[] = [
   {
     types: /^(?!HTTP)[A-Z0-9]+REQUEST$/,
     what: 'an asynchronous crypto operation',
-    isBusy: (job, wasCalled) => !wasCalled && job.ondone !== undefined,
+    // A job of `crypto.subtle` has no callback, so only its stack tells it from a synchronous one.
+    isBusy: (job, wasCalled, trace) =>
+      !wasCalled && (job.ondone !== undefined || /\bjobPromise \(node:/.test(String(trace.stack))),
   },
 ];
 
@@ -84,8 +90,8 @@ export class RealWork {
     simulationContext.stir();
     nextTick(() => {
       simulationContext.stir();
-      if (!kind.isBusy(native, false)) return;
-      const isBusy = (): boolean => kind.isBusy(native, work.wasCalled);
+      if (!kind.isBusy(native, false, trace)) return;
+      const isBusy = (): boolean => kind.isBusy(native, work.wasCalled, trace);
       const wait = simulationContext.outside(describe(kind.what, String(trace.stack)));
       const work: Work = { isBusy, wait, wasCalled: false };
       this.#works.set(id, work);
@@ -120,6 +126,26 @@ export class RealWork {
     if (this.#works.size === 0) this.stop();
     else this.#cancel = afterDelay(pollEveryMs, this.#poll, { ref: false });
   };
+}
+
+/**
+ * Fails the run if `util.throttle` is creating the timer with this callback. A throttle measures its
+ * interval with the event loop's clock, which cannot be replaced. It would restart its timer until
+ * the interval had passed in real time, while virtual time advanced by a different amount each run.
+ */
+export function rejectThrottle(
+  callback: () => unknown,
+  simulationContext: SimulationContext,
+): void {
+  // Check the name first, because capturing a stack for every timer would be slow.
+  if (callback.name !== 'onTimeout') return;
+  const stack = String(deepTrace().stack);
+  if (!/\bschedule \(node:internal\/util\/throttle:/.test(stack)) return;
+  const message =
+    `${describe('util.throttle()', stack)} delayed a call. It measures time with a real clock ` +
+    'that simulate() cannot replace. In this test, use a throttle that is based on setTimeout() ' +
+    'and Date.now(), or call the function directly.';
+  simulationContext.fail(new RaftError('RAFT_SIMULATION_STUCK', message));
 }
 
 /** A stack depth that is enough to get past Node.js's own frames. */

@@ -5,10 +5,11 @@
  * Every timer function creates a `Timeout` or an `Immediate`, so this also works for a function
  * that a module saved earlier. The application gets the real object, which means that Node.js
  * validates the arguments and the ordinary `clearTimeout` and `clearImmediate` work. The code
- * relies on private, underscore-prefixed fields that exist in both Node.js 20 and 24.
+ * relies on private, underscore-prefixed fields, which `self-check.ts` verifies.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { SimulationContext } from './context.js';
+import { rejectThrottle } from './real-work.js';
 
 export type Callback = (...args: unknown[]) => unknown;
 
@@ -60,6 +61,7 @@ export function unpark(): void {
 
 /** Takes over a new timeout or interval, so that it fires under virtual time only. */
 export function takeTimeout(timeout: NodeTimeout, simulationContext: SimulationContext): void {
+  rejectThrottle(timeout._onTimeout, simulationContext);
   const scope = new AsyncResource('balsa.timer');
   const delayMs = Math.trunc(timeout._idleTimeout);
   const args = timeout._timerArgs ?? [];

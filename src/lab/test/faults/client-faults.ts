@@ -90,7 +90,7 @@ export class ClientFaults {
     thread.revokeLeases();
   }
 
-  /** Sets the client's `Date` ahead by `byMs` from now on, or behind if it is negative. */
+  /** Sets the client's wall clock ahead by `byMs` from now on, or behind if it is negative. */
   skewClock(thread: SimThread, byMs: number): void {
     const how = `${roundedText(Math.abs(byMs))} ${byMs < 0 ? 'behind' : 'ahead'}`;
     this.#log.recordInstant(`the wall clock of ${clientText(thread.id)} is ${how}`, thread.id);

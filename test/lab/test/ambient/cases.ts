@@ -52,6 +52,22 @@ const bodies: Record<string, (world: SmallWorld) => unknown> = {
     assert.equal(process.hrtime.bigint(), 1_500_000_000n);
   },
 
+  async 'every function of Temporal.Now follows the same clock as Date'() {
+    await sleep(1_500);
+    const { Now } = Temporal;
+    assert.ok(Now.instant() instanceof Temporal.Instant);
+    assert.equal(Now.instant().epochMilliseconds, startMs + 1_500);
+    for (const zone of [undefined, 'Asia/Kathmandu']) {
+      const zoned = Now.instant().toZonedDateTimeISO(zone ?? Now.timeZoneId());
+      same(Now.zonedDateTimeISO(zone), zoned);
+      same(Now.plainDateTimeISO(zone), zoned.toPlainDateTime());
+      same(Now.plainDateISO(zone), zoned.toPlainDate());
+      same(Now.plainTimeISO(zone), zoned.toPlainTime());
+    }
+    assert.throws(() => Now.plainDateISO('nowhere'), { name: 'RangeError' });
+    assert.throws(() => Now.plainDateISO(null as never), { name: 'TypeError' });
+  },
+
   'Date and its subclasses behave normally inside a simulation'() {
     class Deadline extends Date {
       isDue = (): boolean => this.getTime() <= Date.now();
@@ -182,6 +198,14 @@ export const cases: Record<string, () => Promise<unknown>> = {
     assert.match(String(a?.[1]), /^\w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12}$/);
   },
 
+  async 'a version 7 UUID consists of the virtual time and seeded random digits'() {
+    const draw = (): string => crypto.randomUUIDv7();
+    const [a, b, c] = await Promise.all(['a', 'a', 'c'].map((s) => new SmallWorld(s).run(draw)));
+    assert.ok(a === b && a !== c);
+    // 0xe3c7a73400 is `startMs`.
+    assert.match(String(a), /^00e3c7a7-3400-7\w{3}-[89ab]\w{3}-\w{12}$/);
+  },
+
   async 'uncaught errors are reported to the simulation instead of the test runner'() {
     const world = new SmallWorld();
     const throwing = (word: string) => (): never => {
@@ -212,6 +236,7 @@ export function globals(): unknown[] {
     [process.hrtime, ['bigint']],
     [Date, ['now']],
     [Date.prototype, ['constructor']],
+    [Temporal.Now, ['instant', 'plainDateISO']],
     [performance, ['now']],
     [Math, ['random']],
     [crypto, ['randomUUID']],
