@@ -135,7 +135,7 @@ const inputTexts: Readonly<Record<ThreadInput, readonly [string, string, string]
   zone: [
     'the local time zone',
     'The time zone is used',
-    "Use UTC, as in getUTCHours(), Date.UTC() or a timestamp that ends in 'Z', or pass a timeZone option.",
+    "Use UTC, as in getUTCHours(), Date.UTC() or a timestamp that ends in 'Z', or pass a time zone, as in toZonedDateTimeISO('UTC') or the timeZone option.",
   ],
 };
 

@@ -69,7 +69,9 @@ const random = `
     return min + Math.floor(draw() * (max - min));
   });
   crypto.randomUUID = crypto.webcrypto.randomUUID = () =>
-    fill(Buffer.alloc(15)).toString('hex').replace(/(.{8})(.{4})(...)(...)/, '$1-$2-4$3-8$4-');`;
+    fill(Buffer.alloc(15)).toString('hex').replace(/(.{8})(.{4})(...)(...)/, '$1-$2-4$3-8$4-');
+  crypto.randomUUIDv7 = () =>
+    now().toString(16).padStart(12, '0').replace(/(.{8})(.{4})/, '$1-$2-7') + crypto.randomUUID().slice(15);`;
 
 /** The varied process id is higher than any real one, so a signal to it reaches no process. */
 const identity = `
@@ -106,7 +108,12 @@ const locale = `
   for (const name of ['Lower', 'Upper']) localize(String.prototype, 'toLocale' + name + 'Case', 0, 'tr');
   for (const { prototype } of [Number, BigInt]) localize(prototype, 'toLocaleString', 0, 'ar-EG');
   const dateTexts = ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'];
-  for (const name of dateTexts) localize(Date.prototype, name, 0, 'ar-EG');`;
+  for (const name of dateTexts) localize(Date.prototype, name, 0, 'ar-EG');
+  const language = () => (isVaried('locale') ? 'ar-EG' : 'en-US');
+  Object.defineProperties(globalThis.navigator ?? {}, {
+    language: { get: language },
+    languages: { get: () => [language()] },
+  });`;
 
 /**
  * The usual time zone is west of UTC and has daylight saving time. The varied one is east of UTC,
@@ -178,6 +185,28 @@ const zone = String.raw`
   });`;
 
 /**
+ * The code that gives `Temporal` the same clock, locale and time zone as `Date`. Of its classes, only
+ * `Instant` is formatted in the local time zone. Node.js can be built without `Temporal`.
+ */
+const temporal = `
+  if (globalThis.Temporal) {
+    const instant = () => Temporal.Instant.fromEpochMilliseconds(now());
+    const zoned = (timeZone = zoneOf()) => instant().toZonedDateTimeISO(timeZone);
+    Object.assign(Temporal.Now, {
+      instant,
+      timeZoneId: zoneOf,
+      zonedDateTimeISO: zoned,
+      plainDateTimeISO: (timeZone) => zoned(timeZone).toPlainDateTime(),
+      plainDateISO: (timeZone) => zoned(timeZone).toPlainDate(),
+      plainTimeISO: (timeZone) => zoned(timeZone).toPlainTime(),
+    });
+    for (const name of Object.getOwnPropertyNames(Temporal)) {
+      if (name !== 'Now') localize(Temporal[name].prototype, 'toLocaleString', 0, 'ar-EG');
+    }
+    wrap(Temporal.Instant.prototype, 'toLocaleString', withZone);
+  }`;
+
+/**
  * The statements that install all replacements. They need the variables `isVaried`, `caller`,
  * `clockMs` and `seed`, and define `next`, the source of random numbers, and `sequence`.
  */
@@ -189,5 +218,5 @@ export const inputsProgram: string = `
         call((...given) => Reflect.construct(real, given, target), args),
     });
   };
-  ${clock}${random}${identity}${locale}${zone}
+  ${clock}${random}${identity}${locale}${zone}${temporal}
   (await import('node:module')).syncBuiltinESMExports();`;

@@ -15,7 +15,7 @@ import { failureOf } from '../programs.js';
 /** The top-level code of a module, and the expression that `apply` stores. */
 type Code = readonly [top: string, stored: string];
 
-const imports = `import { randomBytes, randomInt, randomUUID } from 'node:crypto'; import { hostname } from 'node:os';`;
+const imports = `import { randomBytes, randomInt, randomUUID, randomUUIDv7 } from 'node:crypto'; import { hostname } from 'node:os';`;
 
 /**
  * The top-level code is on line 1, and the expression on line 3. The logging must never be
@@ -24,7 +24,7 @@ const imports = `import { randomBytes, randomInt, randomUUID } from 'node:crypto
 function bodyOf([top, stored]: Code, query = 'rows'): string {
   return `${top}
     function createStateMachine() { let rows = []; return {
-      apply(name, index, { nowMs }) { const date = new Date(nowMs); rows.push(JSON.stringify([${stored}]));
+      apply(name, index, { nowMs }) { const date = new Date(nowMs), instant = date.toTemporalInstant(), utc = instant.toZonedDateTimeISO('UTC'); rows.push(JSON.stringify([${stored}]));
         void [new Date().toLocaleString(), Math.random(), process.pid]; },
       query: () => ${query},
       snapshot: () => Buffer.from(JSON.stringify(rows)),
@@ -56,6 +56,8 @@ const mistakes: Record<string, readonly Code[]> = {
     ['', 'Date.now() < 4e12 || null.expired'],
     ['', "new Intl.DateTimeFormat('en-US', { timeZone: 'UTC' }).format()"],
     ["const years = Intl.DateTimeFormat('de', { timeZone: 'UTC' });", 'years.formatToParts()'],
+    ['', 'Temporal.Now.instant().epochMilliseconds > 4e12'],
+    ['', "Temporal.Now.plainDateISO('UTC').year > 2035"],
   ],
   'apply() depends on the local time zone': [
     ['', 'date.getDay() === 0'],
@@ -70,6 +72,10 @@ const mistakes: Record<string, readonly Code[]> = {
     ['', "new Date('2027-03-01').getMonth()"],
     ['', "new Date('2027-03-01T10:00')"],
     ['', "Date.parse('March 1, 2027')"],
+    ['', 'instant.toZonedDateTimeISO(Temporal.Now.timeZoneId()).hour'],
+    ['', 'Temporal.Now.zonedDateTimeISO().timeZoneId'],
+    ['', "instant.toLocaleString('en-US')"],
+    ['', "new Intl.DateTimeFormat('en-US').format(instant)"],
   ],
   'apply() depends on the default locale': [
     ['', "['Zoe', name].sort((a, b) => a.localeCompare(b))"],
@@ -78,6 +84,14 @@ const mistakes: Record<string, readonly Code[]> = {
     ['', 'name.toLocaleLowerCase()'],
     ['', "date.toLocaleString('default', { month: 'long', timeZone: 'UTC' })"],
     ['', "new Intl.ListFormat([]).format([name, 'Bo'])"],
+    ['', "instant.toLocaleString(undefined, { timeZone: 'UTC' })"],
+    ['', 'utc.toLocaleString()'],
+    ['', 'utc.toPlainDate().toLocaleString()'],
+    ['', 'utc.toPlainTime().toLocaleString()'],
+    ['', 'Temporal.Duration.from({ hours: index }).toLocaleString()'],
+    ['', 'new Intl.DurationFormat().format({ hours: index })'],
+    ['', 'index.toLocaleString(navigator.language)'],
+    ['', 'navigator.languages'],
   ],
   'apply() depends on random numbers': [['let salt;', 'salt ??= Math.random()']],
   [`${atLoad} depends on the local clock`]: [
@@ -86,10 +100,15 @@ const mistakes: Record<string, readonly Code[]> = {
     ['const endMs = Date.now() + 30 * 864e5;', 'nowMs > endMs'],
     ['const start = process.hrtime.bigint();', 'String(start)'],
     ['const start = performance.timeOrigin;', 'start'],
+    ['const start = Temporal.Now.instant();', 'start'],
+    ["const start = Temporal.Now.plainTimeISO('UTC');", 'start'],
+    ["const start = Temporal.Now.plainDateTimeISO('UTC');", 'start'],
+    ['const id = randomUUIDv7();', 'id.slice(0, 8)'],
   ],
   [`${atLoad} depends on random numbers`]: [
     ['const isSampled = Math.random() < 0.05;', 'isSampled'],
     ['const id = randomUUID();', 'id'],
+    ['const id = randomUUIDv7();', 'id.slice(-8)'],
     ['const shard = randomInt(3);', 'shard'],
     ['const key = randomBytes(1);', 'key[0] % 2'],
     ['const [key] = crypto.getRandomValues(new Uint32Array(1));', 'key'],
@@ -101,6 +120,7 @@ const mistakes: Record<string, readonly Code[]> = {
   [`${atLoad} depends on the local time zone`]: [
     ['const epoch = new Date(2020, 0, 1);', 'nowMs - epoch'],
     ["const days = new Intl.DateTimeFormat('en-US');", 'days.format(date)'],
+    ['const zone = Temporal.Now.timeZoneId();', 'instant.toZonedDateTimeISO(zone).day'],
   ],
   [`${atLoad} depends on the process id or host name`]: [
     ['const owner = process.pid;', 'owner'],
@@ -123,6 +143,10 @@ for (const [mistake, variants] of Object.entries(mistakes)) {
 }
 
 const deterministic: readonly Code[] = [
+  ['', "Temporal.Instant.fromEpochMilliseconds(nowMs).toZonedDateTimeISO('UTC')"],
+  ['', "[utc, utc.toPlainDate(), utc.toPlainDateTime()].map((one) => one.toLocaleString('de'))"],
+  ['', "instant.toLocaleString('de', { timeZone: 'Europe/Paris' })"],
+  ['', "new Intl.DateTimeFormat('de').format(utc.toPlainDateTime())"],
   ['', "[date.getUTCDay(), date.toISOString(), Date.UTC(2027, 2), index.toLocaleString('de')]"],
   ['', "['Zoe', name].sort((a, b) => a.localeCompare(b, 'sv'))"],
   ['', "date.toISOString().localeCompare('2027-06-01')"],
@@ -132,6 +156,7 @@ const deterministic: readonly Code[] = [
   // Local fields that are written and read back are the same in every time zone.
   ['', '[new Date(2028, index, 0).getDate(), new Date(2027, 2, index).toDateString()]'],
   ['', 'new Date(nowMs + date.getTimezoneOffset() * 6e4).getMinutes()'],
+  ['', '(void Temporal.Now.plainDateISO().toLocaleString(), name)'],
   ['class Day extends Date { one = 1 }', '[new Day(nowMs).one, date.constructor === Date]'],
   ['const table = Array.from({ length: 9 }, (_, at) => at ** 2);', 'table[index]'],
   ['const started = Date.now(), id = randomUUID();', '(void [Date.now() - started, id], name)'],
