@@ -36,7 +36,7 @@ export function twoCount(work: (store: Client) => Promise<unknown>) {
 
 export async function failureOf(options: SimulateOptions, run: SimulatedTest) {
   const error = await simulate(options, run).catch((found) => found);
-  assert.equal(error.code, 'RAFT_SIMULATION_FAILED', error.stack);
+  assert.equal(error.code, 'RAFT_SIMULATION_FAILED', error.stack ?? 'The simulation passed.');
   return error as SimulationError & { cause: SimulationError };
 }
 

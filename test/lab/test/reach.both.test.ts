@@ -71,6 +71,14 @@ const claims: Record<string, Claim> = {
       tx.set('claim', { until: Date.now() + ttlMs });
       return true;
     }),
+  'an ISO 8601 string': (store, ttlMs) =>
+    store.transaction(async (tx) => {
+      const now = Temporal.Now.zonedDateTimeISO('Asia/Kathmandu');
+      const until = await tx.get<string>('claim');
+      if (until && Temporal.ZonedDateTime.compare(until, now) > 0) return false;
+      tx.set('claim', now.add({ milliseconds: ttlMs }).toString());
+      return true;
+    }),
 };
 
 /** The bug: the holder does not check that it still has the claim. */

@@ -32,6 +32,8 @@ export const pauseWithOnceMsMax: number = 20 * 3_600_000;
 const etcdTtl = { unitMs: 1_000, minMs: 2_000 };
 /** The number of fields in a value that are searched for deadlines. */
 const fieldsMax = 16;
+/** Matches an ISO 8601 time up to its UTC offset, without the `[zone]` that `Temporal` may append. */
+const isoTime = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)/;
 
 export class FaultDurations {
   /** Whether any write has used the `once` option. */
@@ -90,9 +92,7 @@ export class FaultDurations {
     // Read descriptors, because a getter must run only once, when the value is encoded.
     const values = fields.map((name) => Object.getOwnPropertyDescriptor(value, name)?.value);
     const deadlines = [value, ...values]
-      .map((one) =>
-        typeof one === 'number' || one instanceof Date ? Number(one) - wallClockMs : 0,
-      )
+      .map((one) => timestampOf(one) - wallClockMs)
       .filter((leftMs) => leftMs > etcdTtl.unitMs && leftMs <= yearMs);
     for (const leftMs of deadlines) this.#recordTtl(leftMs);
     return deadlines.length > 0;
@@ -161,4 +161,14 @@ export class FaultDurations {
 
 function outlasting(limitMs: number): number {
   return Math.round(limitMs * beyond.factor) + beyond.ms;
+}
+
+/** Returns the time that a value represents, in milliseconds since the Unix epoch, or else `NaN`. */
+function timestampOf(value: unknown): number {
+  if (typeof value === 'number' || value instanceof Date) return Number(value);
+  if (typeof value === 'string') return Date.parse(isoTime.exec(value)?.[0] ?? '');
+  const isExactTime =
+    'Temporal' in globalThis &&
+    (value instanceof Temporal.Instant || value instanceof Temporal.ZonedDateTime);
+  return isExactTime ? value.epochMilliseconds : Number.NaN;
 }
