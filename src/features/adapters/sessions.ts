@@ -295,7 +295,9 @@ function isFrameworkSession(session: Session): boolean {
 
 function cookieExpiryOf({ cookie }: Session): number | undefined {
   const { expires } = Object(cookie);
-  const end = typeof expires === 'number' ? expires : Date.parse(expires);
+  // The JSON form of a `Temporal.ZonedDateTime` ends in `[zone]`, which `Date.parse` cannot read.
+  const end =
+    typeof expires === 'number' ? expires : Date.parse(String(expires).replace(/\[.*/, ''));
   return Number.isNaN(end) ? undefined : end;
 }
 

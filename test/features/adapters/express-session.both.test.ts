@@ -48,6 +48,9 @@ onEachStore(
     await sessions.set('ages', lasting(8e15));
     await sessions.set('past', lasting(hourMs));
     await sessions.set('past', lasting(-1));
+    const ended = Temporal.Instant.fromEpochMilliseconds(Date.now() - 1);
+    await sessions.set('instant', { cookie: { expires: ended } });
+    await sessions.set('zoned', { cookie: { expires: ended.toZonedDateTimeISO('Asia/Tokyo') } });
 
     pass(hourMs - 1);
     t.deepEqual(await alive(), ['ages', 'browser', 'cookie']);
