@@ -11,7 +11,10 @@ import test from 'ava';
 import { directoryOf } from '../../support/directory.js';
 import { hangMs } from '../../support/hang.js';
 
-/** Copies the package, patched so that every thread believes that it runs on Windows. */
+/**
+ * Copies the package, patched so that every thread believes that it runs on Windows. On Linux, a
+ * pipe's name is the path of a socket file, so the hash in it is shortened to fit.
+ */
 function copyForWindows(to: string): void {
   cpSync('lib', join(to, 'lib'), { recursive: true, filter: (path) => !/\.(map|ts)$/.test(path) });
   cpSync('package.json', join(to, 'package.json'));
@@ -19,7 +22,10 @@ function copyForWindows(to: string): void {
   for (const name of readdirSync(join(to, 'lib'), { recursive: true, encoding: 'utf8' })) {
     if (!/\.c?js$/.test(name)) continue;
     const path = join(to, 'lib', name);
-    writeFileSync(path, readFileSync(path, 'utf8').replace(/process\.\s*platform\b/g, '"win32"'));
+    const text = readFileSync(path, 'utf8')
+      .replace(/process\.\s*platform\b/g, '"win32"')
+      .replace(/(?<=pipe\\\\balsa-\$\{[^}]*)\}/g, '.slice(48)}');
+    writeFileSync(path, text);
   }
 }
 
