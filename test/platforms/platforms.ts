@@ -24,9 +24,10 @@ const arm64Version = '26.15.1';
 /**
  * Older than balsa requires, because Node.js 24 and later abort at startup under Wine 8.0, which
  * Debian 12 has. Their V8 reserves its tables with `VirtualAlloc2` and `MEM_RESERVE_PLACEHOLDER`.
- * Wine 8.0 has that function, so V8 does not use its fallback, but rejects that flag.
+ * Wine 8.0 has that function, so V8 does not use its fallback, but rejects that flag. Node.js
+ * 23 starts, but can crash when a thread exits during `Atomics.waitAsync` (nodejs/node#56236).
  */
-const wineVersion = '23.4.0';
+const wineVersion = '22.24.0';
 
 const thisNode: Command = [process.execPath];
 
