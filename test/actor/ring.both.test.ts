@@ -7,7 +7,7 @@
  * after 128 KiB. A "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
 import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
 import { type RingLayout, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
@@ -86,8 +86,8 @@ for (const [name, start] of [
   ['2^31', 2 ** 31 - 600],
   ['2^32', 2 ** 32 - 600],
 ] as const) {
-  test(`any sequence of frames arrives intact and in order when the byte positions start near ${name} (pitfall 44)`, (t) => {
-    t.notThrows(() =>
+  test(`any sequence of frames arrives intact and in order when the byte positions start near ${name} (pitfall 44)`, async (t) => {
+    await t.notThrowsAsync(
       fc.assert(fc.property(steps, (sequence) => behavesAsQueue(ring(256, start), sequence))),
     );
   });
@@ -193,7 +193,7 @@ soak('an empty 512 KiB ring buffer accepts its largest frame at any start positi
 
 soak(
   'frames arrive intact and in order around the 128 KiB position where an empty ring buffer wraps early',
-  (t) => {
+  async (t) => {
     const step = fc.record({
       size: fc.integer({ min: 8, max: 60_000 }),
       pulls: fc.nat({ max: 3 }),
@@ -201,13 +201,13 @@ soak(
     const property = fc.property(fc.array(step, { maxLength: 60 }), (steps) =>
       behavesAsQueue(ring(2 ** 18, -(2 ** 17)), steps),
     );
-    t.notThrows(() => fc.assert(property, { numRuns: 100 }));
+    await t.notThrowsAsync(fc.assert(property, { numRuns: 100 }));
   },
 );
 
 soak(
   'frames arrive intact and in order while the memory grows under the reader and writer',
-  (t) => {
+  async (t) => {
     const step = fc.record({
       size: fc.integer({ min: 8, max: 250_000 }),
       pulls: fc.nat({ max: 2 }),
@@ -221,6 +221,6 @@ soak(
       };
       return behavesAsQueue({ ...ends, memory: near, layout: near.bulk }, steps);
     });
-    t.notThrows(() => fc.assert(property, { numRuns: 200 }));
+    await t.notThrowsAsync(fc.assert(property, { numRuns: 200 }));
   },
 );

@@ -4,7 +4,7 @@
  */
 import { inspect } from 'node:util';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { packError } from '../../src/base/errors.js';
 import { describe } from '../../src/base/options/options.js';
 import { inspectText } from '../../src/base/print/inspect-text.js';
@@ -21,7 +21,7 @@ import { valueText } from '../../src/lab/test/calls/call.js';
 const anyValue = fc.anything({
   ...{ withBigInt: true, withBoxedValues: true, withDate: true, withMap: true, withSet: true },
   ...{ withNullPrototype: true, withSparseArray: true, withTypedArray: true, maxDepth: 4 },
-  withUnicodeString: true,
+  stringUnit: 'binary',
 });
 const anyLength = fc.oneof(fc.integer({ min: 1, max: 120 }), fc.constant(100_000));
 const runs = { numRuns: 60 };
@@ -36,7 +36,7 @@ function orThrown(print: () => string | undefined): string | undefined {
 
 test.serial(
   'the truncating printers return a prefix of what inspect(), JSON.stringify() and String() return',
-  (t) => {
+  async (t) => {
     const layout = {
       breakLength: Infinity,
       compact: true,
@@ -56,7 +56,7 @@ test.serial(
       if (text !== 'thrown') t.is(stringText(part, lengthMax), shortened(text, lengthMax));
     });
 
-    fc.assert(law, runs);
+    await fc.assert(law, runs);
   },
 );
 

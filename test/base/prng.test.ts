@@ -3,7 +3,7 @@
  * fork is a child generator that is derived from its parent's seed and a label.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
 
 const take = <T>(count: number, draw: () => T): T[] => Array.from({ length: count }, draw);
@@ -44,8 +44,8 @@ test('known seeds produce the recorded numbers, which must stay the same in ever
   t.is(new Prng(1).fork(7).uint32(), 3299525345);
 });
 
-test('two generators with the same seed produce the same numbers', (t) => {
-  fc.assert(
+test('two generators with the same seed produce the same numbers', async (t) => {
+  await fc.assert(
     fc.property(seeds, (seed) => {
       const [first, second] = [new Prng(seed), new Prng(seed)];
       t.deepEqual(
@@ -115,9 +115,9 @@ test('int() is unbiased when the size of the range does not divide 2^32', (t) =>
   t.true(chiSquare(counts, 3_000) < 13.8, 'p > 0.001 for 2 degrees of freedom');
 });
 
-test('int() returns an integer between min and max for arbitrary bounds', (t) => {
+test('int() returns an integer between min and max for arbitrary bounds', async (t) => {
   const bound = fc.maxSafeInteger();
-  fc.assert(
+  await fc.assert(
     fc.property(bound, bound, seeds, (some, other, seed) => {
       const [min, max] = [Math.min(some, other), Math.max(some, other)];
       fc.pre(Number.isSafeInteger(max - min + 1));
@@ -187,8 +187,8 @@ test('pick() returns every element equally often', (t) => {
   t.true(chiSquare(counts, 2_000) < 16.3, 'p > 0.001 for 3 degrees of freedom');
 });
 
-test('a fork depends only on the seed and the label, not on the numbers that its parent has generated', (t) => {
-  fc.assert(
+test('a fork depends only on the seed and the label, not on the numbers that its parent has generated', async (t) => {
+  await fc.assert(
     fc.property(seeds, seeds, fc.nat(20), (seed, label, draws) => {
       const [untouched, used] = [new Prng(seed), new Prng(seed)];
       take(draws, () => used.next());

@@ -3,7 +3,7 @@
  * messages mask passwords.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   checkOptions,
   flag,
@@ -56,7 +56,7 @@ for (const [given, expected] of Object.entries(cases)) {
   });
 }
 
-test('an option name is suggested regardless of case, word order, separator and unit suffix', (t) => {
+test('an option name is suggested regardless of case, word order, separator and unit suffix', async (t) => {
   const misspelt = fc
     .constantFrom(...options.filter((name) => /^\w+$/.test(name)))
     .chain((name) => {
@@ -70,7 +70,7 @@ test('an option name is suggested regardless of case, word order, separator and 
       });
     });
 
-  fc.assert(
+  await fc.assert(
     fc.property(misspelt, ({ name, words, unit, separator, change }) => {
       const given = `-${[...words, ...unit].join(separator)[change]()}`;
       t.deepEqual(similarNames(given, options), [name], given);

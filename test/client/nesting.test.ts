@@ -4,7 +4,7 @@
  * stack trace, which is expensive, so the client must avoid capturing one in the common case.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { propertySeed } from '../support/seeds.js';
 import { Simulated } from './simulated.js';
 
@@ -62,7 +62,7 @@ test.serial(
     };
 
     await fc.assert(
-      fc.asyncProperty(fc.array(caller, { minLength: 1, maxLength: 8 }), async (callers) => {
+      fc.property(fc.array(caller, { minLength: 1, maxLength: 8 }), async (callers) => {
         const wanted = callers.map(({ inner, ends }) => [
           ends === 'well' ? 'done' : 'thrown',
           inner === 'none' ? undefined : refused,

@@ -3,7 +3,7 @@
  * to load.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { systemClock } from '../../src/base/time/clock.js';
 import type { Connection } from '../../src/etcd/connection/connection.js';
 import type { EtcdSpan } from '../../src/etcd/key-space.js';
@@ -56,7 +56,7 @@ test('a reverse scan returns every key once and in descending order, for arbitra
   const unit = fc.constantFrom('\0', '\x01', 'a', 'b', '\xfe', '\xff');
   const keys = fc.array(fc.string({ unit, minLength: 1, maxLength: 6 }), { size: 'medium' });
 
-  const property = fc.asyncProperty(keys, fc.integer({ min: 1, max: 5 }), async (given, limit) => {
+  const property = fc.property(keys, fc.integer({ min: 1, max: 5 }), async (given, limit) => {
     const { read, expected } = await readBackwards(given, limit);
     t.deepEqual(read, expected);
   });

@@ -1,6 +1,6 @@
 /** Tests the probability distributions from which the simulated network picks its delays. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkOption } from '../../src/base/options/options.js';
 import { Prng } from '../../src/base/prng.js';
 import { type Distribution, delayOption, drawMs } from '../../src/network/distribution.js';
@@ -41,7 +41,7 @@ test('exponential delays are capped at maxMs, which defaults to one minute', (t)
   t.is(Math.max(...draws({ kind: 'exponential', meanMs: 50_000 })), 60_000);
 });
 
-test('no generated delay is negative, infinite or NaN', (t) => {
+test('no generated delay is negative, infinite or NaN', async (t) => {
   const ms = fc.double({ min: 0.001, max: 3_600_000, noNaN: true });
   const distributions = fc.oneof(
     fc.tuple(ms, ms).map(([some, other]): Distribution => {
@@ -49,7 +49,7 @@ test('no generated delay is negative, infinite or NaN', (t) => {
     }),
     ms.map((meanMs): Distribution => ({ kind: 'exponential', meanMs })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(distributions, (distribution) => {
       return draws(distribution, 20).every((drawn) => drawn >= 0 && drawn <= 3_600_000);
     }),

@@ -6,7 +6,7 @@
  * no frame is waiting on it.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Installed } from '../../src/network/installed.js';
 import { dropReasons, type Link, type TrafficCounters } from '../../src/network/link.js';
 import { Network } from '../../src/network/network.js';
@@ -110,8 +110,8 @@ function isConserved(sum: TrafficCounters, pending: number): boolean {
   return came === sum.delivered + sum.dropped + pending && sum.dropped === droppedBy;
 }
 
-test('the counters always satisfy submitted + duplicated = delivered + dropped + pending @slow', (t) => {
-  fc.assert(
+test('the counters always satisfy submitted + duplicated = delivered + dropped + pending @slow', async (t) => {
+  await fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
       for (const step of steps) {
@@ -129,8 +129,8 @@ test('the counters always satisfy submitted + duplicated = delivered + dropped +
   );
 });
 
-test('each frame, and each counted copy, is delivered or dropped exactly once', (t) => {
-  fc.assert(
+test('each frame, and each counted copy, is delivered or dropped exactly once', async (t) => {
+  await fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
       for (const step of steps) run.take(step);
@@ -148,8 +148,8 @@ test('each frame, and each counted copy, is delivered or dropped exactly once', 
   );
 });
 
-test('each link preserves frame order under delay, loss, duplication, throttling and partitions @slow', (t) => {
-  fc.assert(
+test('each link preserves frame order under delay, loss, duplication, throttling and partitions @slow', async (t) => {
+  await fc.assert(
     fc.property(orderlySteps, (steps) => {
       const run = new Run();
       for (const step of steps) run.take(step);
@@ -165,8 +165,8 @@ test('each link preserves frame order under delay, loss, duplication, throttling
   );
 });
 
-test('due() returns only frames that are due, and nextDueMs() is the time of the next delivery', (t) => {
-  fc.assert(
+test('due() returns only frames that are due, and nextDueMs() is the time of the next delivery', async (t) => {
+  await fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
       for (const step of steps) run.take(step);
@@ -187,8 +187,8 @@ test('due() returns only frames that are due, and nextDueMs() is the time of the
   );
 });
 
-test('after healing, all waiting frames arrive immediately and every link is clean', (t) => {
-  fc.assert(
+test('after healing, all waiting frames arrive immediately and every link is clean', async (t) => {
+  await fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
       for (const step of steps) run.take(step);
@@ -200,8 +200,8 @@ test('after healing, all waiting frames arrive immediately and every link is cle
   );
 });
 
-test('a frame sent on a link that isClean() reports as clean passes immediately and unchanged @slow', (t) => {
-  fc.assert(
+test('a frame sent on a link that isClean() reports as clean passes immediately and unchanged @slow', async (t) => {
+  await fc.assert(
     fc.property(anySteps, links, (steps, link) => {
       const run = new Run();
       for (const step of steps) run.take(step);
@@ -214,8 +214,8 @@ test('a frame sent on a link that isClean() reports as clean passes immediately 
   );
 });
 
-test('held frames never exceed heldBytesMax', (t) => {
-  fc.assert(
+test('held frames never exceed heldBytesMax', async (t) => {
+  await fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
       for (const step of steps) {
@@ -227,8 +227,8 @@ test('held frames never exceed heldBytesMax', (t) => {
   );
 });
 
-test('the same seed and steps drop, delay and deliver the same frames', (t) => {
-  fc.assert(
+test('the same seed and steps drop, delay and deliver the same frames', async (t) => {
+  await fc.assert(
     fc.property(anySteps, fc.integer(), (steps, seed) => {
       const [first, second] = [new Run(seed), new Run(seed)];
       for (const step of steps) {

@@ -5,7 +5,7 @@
  * chistributed is a simulator for a university course, whose behavior balsa matches.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
 import type { Link } from '../../src/network/link.js';
 import {
@@ -69,8 +69,8 @@ test('a one-way partition leaves the opposite direction intact', (t) => {
   t.deepEqual(show(linksBetween(['n1'], ['n2', 'n3'])), ['n1>n2', 'n1>n3']);
 });
 
-test('isolated nodes lose all their links, and the other nodes stay connected to each other', (t) => {
-  fc.assert(
+test('isolated nodes lose all their links, and the other nodes stay connected to each other', async (t) => {
+  await fc.assert(
     fc.property(fc.subarray(nodesOf(7)), (lonely) => {
       const cut = isolate(nodesOf(7), lonely);
       for (const [id, view] of views(nodesOf(7), cut)) {
@@ -97,8 +97,8 @@ test('halves() splits the nodes as evenly as possible, with the smaller half fir
   );
 });
 
-test("a 'majority-minority' partition cuts off as many nodes as possible while leaving a majority", (t) => {
-  fc.assert(
+test("a 'majority-minority' partition cuts off as many nodes as possible while leaving a majority", async (t) => {
+  await fc.assert(
     fc.property(sizes, fc.integer(), (size, seed) => {
       fc.pre(size > 2);
       const nodes = nodesOf(size);
@@ -123,8 +123,8 @@ test('a minority that is empty or would leave no majority is rejected', (t) => {
   t.is(refusal(3, ['n9']), 'RAFT_UNKNOWN_NODE');
 });
 
-test('the bridge node reaches all nodes, and the others reach only the bridge and their own side', (t) => {
-  fc.assert(
+test('the bridge node reaches all nodes, and the others reach only the bridge and their own side', async (t) => {
+  await fc.assert(
     fc.property(sizes, fc.option(fc.nat(11)), (size, position) => {
       fc.pre(size > 2);
       const nodes = nodesOf(size);
@@ -198,8 +198,8 @@ test('with two nodes or fewer, the ring and bridge shapes cut no link', (t) => {
   }
 });
 
-test('no shape lists a link twice, or includes a self-link or an unknown node', (t) => {
-  fc.assert(
+test('no shape lists a link twice, or includes a self-link or an unknown node', async (t) => {
+  await fc.assert(
     fc.property(sizes, fc.integer(), (size, seed) => {
       fc.pre(size > 2);
       const nodes = nodesOf(size);

@@ -5,7 +5,7 @@
  * the reference model.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { envelopeBytes, sentMsOf } from '../../src/actor/mailbox/envelope.js';
 import { allocateLink } from '../../src/actor/mailbox/link.js';
 import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
@@ -102,9 +102,9 @@ function change(step, targets, ids) {
   }
 }
 
-test('a router that changes threads at random times delivers the same frames as the model, and handles only faulty links @slow', (t) => {
-  fc.assert(
-    fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, moves) => {
+test('a router that changes threads at random times delivers the same frames as the model, and handles only faulty links @slow', async (t) => {
+  await fc.assert(
+    fc.property(anySteps, fc.iterator(fc.boolean(), { minLength: Infinity }), (steps, moves) => {
       const [stage, model, ids] = [new Stage(), new Network({ nodes, seed: 1 }), []];
       for (const [number, step] of [...steps, { kind: 'heal' }].entries()) {
         const expected = nodes.map(() => []);

@@ -1,5 +1,5 @@
 /** Provides fast-check generators for random sequences of operations on a simulated network. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Link } from '../../src/network/link.js';
 import { linksBetween } from '../../src/network/partition.js';
 import type { Between, Effect } from '../../src/network/rule.js';

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isOneBatch } from '../../src/protocol/batch-check.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField, batchHeaderBytes, commandFlag, op } from '../../src/protocol/command.js';
@@ -49,7 +49,7 @@ test('a batch written by a client is accepted at a nonzero offset too, but only 
   t.true(accepts(batchOf([])));
 });
 
-test('a randomly corrupted batch is accepted if and only if the batch reader can parse it @slow', (t) => {
+test('a randomly corrupted batch is accepted if and only if the batch reader can parse it @slow', async (t) => {
   const good = batchOf(commands);
   const words = fc.oneof(fc.nat({ max: 64 }), fc.integer({ min: 0, max: 0xffff_ffff }));
   const damage = fc.array(fc.tuple(fc.nat({ max: good.length / 4 - 1 }), words), { maxLength: 3 });
@@ -61,7 +61,7 @@ test('a randomly corrupted batch is accepted if and only if the batch reader can
     assert.equal(accepts(bytes), isReadable(bytes));
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 5_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 5_000 }));
   t.true(refused > 500);
 });
 

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
 import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
@@ -130,7 +130,7 @@ function readPayload(payload: ByteRange, reader: BatchReader): Batch[] {
   return batches;
 }
 
-test('arbitrary batches are decoded to the same commands that were encoded @slow', (t) => {
+test('arbitrary batches are decoded to the same commands that were encoded @slow', async (t) => {
   const reader = new BatchReader();
   const property = fc.property(fc.array(batch, { maxLength: 4 }), (batches) => {
     const payload = payloadOf(batches);
@@ -140,7 +140,7 @@ test('arbitrary batches are decoded to the same commands that were encoded @slow
     assert.equal(payload.end % 8, 0);
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 600 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 600 }));
 });
 
 test("the same commands are encoded to the same bytes, regardless of the buffer's previous contents", (t) => {
@@ -422,7 +422,7 @@ test('an invalid client id or serial number, such as NaN, is an error (pitfall 4
   t.is(check({ clientId: 2 ** 40, firstSerial: 2 ** 52, lowestSerial: 0 }), undefined);
 });
 
-test('a randomly corrupted payload either throws or decodes, but is never read past its end', (t) => {
+test('a randomly corrupted payload either throws or decodes, but is never read past its end', async (t) => {
   const good = payloadOf([{ clientId: 1, firstSerial: 1, commands: [set('abc', 'x'), get('b')] }]);
   const property = fc.property(fc.nat({ max: good.end - 1 }), fc.nat({ max: 255 }), (at, byte) => {
     const bytes = Buffer.from(good.bytes.subarray(0, good.end));
@@ -437,5 +437,5 @@ test('a randomly corrupted payload either throws or decodes, but is never read p
     assert(code === undefined || code === 'RAFT_BROKEN_INVARIANT');
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 2_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 2_000 }));
 });

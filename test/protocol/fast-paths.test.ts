@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkedKeyText, keyBytes, keyText } from '../../src/api/key-range.js';
 import { codecs } from '../../src/protocol/codecs.js';
 import { ByteReader } from '../../src/protocol/encoding/byte-reader.js';
@@ -49,13 +49,13 @@ test('countAt() decodes nonnegative integers, and never disagrees with the gener
   }
 });
 
-test('encodeValue() encodes numbers and null like the general encoder, and never writes past its limit', (t) => {
+test('encodeValue() encodes numbers and null like the general encoder, and never writes past its limit', async (t) => {
   const edges = [0, -0, -1, 0.5, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1, 2 ** 32];
   const examples = [null, ...edges].flatMap((number) =>
     [1, 2, 3, 5, 6, 10].map((capacity) => [number, capacity]),
   );
   const numbers = fc.oneof(fc.nat(2 ** 32), fc.nat(2 ** 17), fc.double());
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, fc.nat(12), (number, capacity) => {
       const expected = valueToBytes(number);
       const target = Buffer.alloc(16, 0xee);
@@ -72,9 +72,9 @@ test('encodeValue() encodes numbers and null like the general encoder, and never
   );
 });
 
-test('the fast and general paths encode a string identically, both as a value and as a key', (t) => {
+test('the fast and general paths encode a string identically, both as a value and as a key', async (t) => {
   const limits = { keyBytesMax: 20 };
-  fc.assert(
+  await fc.assert(
     fc.property(text, (one) => {
       const capacity = Buffer.alloc(400);
       t.deepEqual(valueToBytes(one), capacity.subarray(0, encodeValue(one, capacity, 0)));

@@ -3,7 +3,7 @@
  * lose, duplicate or reorder frames (the packets that carry the messages).
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
 
 /** Creates one end of a channel, and records the frames it sends and the messages it receives. */
@@ -45,7 +45,7 @@ test('a busy channel recovers when both a frame and the request to retransmit it
   t.deepEqual(client.messages, texts);
 });
 
-test('messages arrive exactly once and in order when frames are lost, duplicated or reordered', (t) => {
+test('messages arrive exactly once and in order when frames are lost, duplicated or reordered', async (t) => {
   const effects = fc.array(fc.constantFrom('lose', 'copy', 'reverse', 'pass'), { size: 'medium' });
   const property = fc.property(fc.array(fc.string({ minLength: 1 })), effects, (texts, all) => {
     const [node, client] = [end(), end()];
@@ -67,5 +67,5 @@ test('messages arrive exactly once and in order when frames are lost, duplicated
     t.is(node.channel.unconfirmedBytes, 0);
   });
 
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

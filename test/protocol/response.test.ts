@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
 import type { ByteRange } from '../../src/protocol/bytes.js';
 import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.js';
@@ -49,7 +49,7 @@ const given: fc.Arbitrary<Given[]> = fc.array(
   { maxLength: 20 },
 );
 
-test('arbitrary outcomes are decoded as they were encoded, even when the writer is reused', (t) => {
+test('arbitrary outcomes are decoded as they were encoded, even when the writer is reused', async (t) => {
   const writer = new ResponseWriter();
   const place = fc.maxSafeNat();
   const property = fc.property(given, place, place, (outcomes, index, revision) => {
@@ -63,7 +63,7 @@ test('arbitrary outcomes are decoded as they were encoded, even when the writer 
     assert.equal((answer.end - answer.start) % 8, 0);
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 1_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 1_000 }));
 });
 
 test('the response to a thousand successful sets takes 24 bytes', (t) => {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Machine } from '../../src/protocol/custom-machine.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import type { Value } from '../../src/protocol/value.js';
@@ -120,10 +120,10 @@ function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
   assert.deepEqual(Buffer.from(snapshotOf(copy)), expected);
 }
 
-test('a snapshot captures the state at its start, even if entries are applied between its pieces @slow', (t) => {
+test('a snapshot captures the state at its start, even if entries are applied between its pieces @slow', async (t) => {
   const property = fc.property(steps, steps, isSnapshotOfItsMoment);
 
-  t.notThrows(() => fc.assert(property, { numRuns: trials(20, 1_000) }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: trials(20, 1_000) }));
 });
 
 test('calling digest() while a snapshot is in progress does not change the snapshot @slow', (t) => {

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { DefaultSerializer } from 'node:v8';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
 import { viewNames } from '../../src/protocol/encoding/structured-format.js';
 import { numberAt } from '../../src/protocol/number.js';
@@ -32,7 +32,7 @@ function released(value: unknown): Buffer {
   return stored(serializer.releaseBuffer().toString('hex'));
 }
 
-test('any V8-serialized value decodes to its structured clone, and equals its current encoding @slow', (t) => {
+test('any V8-serialized value decodes to its structured clone, and equals its current encoding @slow', async (t) => {
   const property = fc.property(anyValue, (value) => {
     const bytes = released(value);
 
@@ -41,7 +41,7 @@ test('any V8-serialized value decodes to its structured clone, and equals its cu
     assert.ok(!isSameValue(bytes, valueToBytes([value])));
   });
 
-  t.notThrows(() => fc.assert(property, runs));
+  await t.notThrowsAsync(fc.assert(property, runs));
 });
 
 test('an error with a cause is decoded, whether Node.js 20 or a later version stored it', (t) => {
@@ -91,7 +91,7 @@ test("long strings and lists are no larger in the current encoding than in V8's,
   }
 });
 
-test('corrupted bytes either decode to a value or throw RAFT_VALUE_UNREADABLE', (t) => {
+test('corrupted bytes either decode to a value or throw RAFT_VALUE_UNREADABLE', async (t) => {
   const property = fc.property(anyValue, fc.nat(), fc.nat(255), (value, at, byte) => {
     const bytes = released(value);
     assert.throws(() => decoded(bytes.subarray(0, -1)), { code: 'RAFT_VALUE_UNREADABLE' });
@@ -105,5 +105,5 @@ test('corrupted bytes either decode to a value or throw RAFT_VALUE_UNREADABLE', 
     }
   });
 
-  t.notThrows(() => fc.assert(property, runs));
+  await t.notThrowsAsync(fc.assert(property, runs));
 });

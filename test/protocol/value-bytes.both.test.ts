@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr/pack';
 import { isRaftError } from '../../src/base/errors.js';
 import { exactSumOf, numberAt } from '../../src/protocol/number.js';
@@ -52,7 +52,7 @@ test('each kind of value is encoded to the recorded bytes, and decoded back from
 
 soak(
   'plain data is encoded to the same bytes as with the msgpackr library, which early releases used',
-  (t) => {
+  async (t) => {
     const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
     const check = (part: unknown): void => {
       const bytes = Buffer.concat([bytesOf('05'), packr.pack([part])]);
@@ -60,7 +60,7 @@ soak(
       assert.ok(valueToBytes(decoded(bytes)).equals(bytes));
     };
 
-    t.notThrows(() => fc.assert(fc.property(plainValue, check), runs));
+    await t.notThrowsAsync(fc.assert(fc.property(plainValue, check), runs));
     for (const length of [15, 16, 31, 32, 255, 256, 21_846, 65_535, 65_536]) {
       const list = new Array(length).fill(1);
       check([list, { ...list }, new Uint8Array(list), 'x'.repeat(length), '雪'.repeat(length)]);
@@ -77,7 +77,7 @@ test('every NaN is encoded to the same bytes, and equals a stored NaN with a dif
   t.false(isSameValue(bytesOf('05 91 cbfff0000000000000'), valueToBytes([Number.NaN])));
 });
 
-test('corrupted bytes either decode or throw RAFT_VALUE_UNREADABLE, and comparing them never throws', (t) => {
+test('corrupted bytes either decode or throw RAFT_VALUE_UNREADABLE, and comparing them never throws', async (t) => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
   const property = fc.property(fc.oneof(anyValue, plainValue), changes, (value, all) => {
     const bytes = valueToBytes(value);
@@ -92,7 +92,7 @@ test('corrupted bytes either decode or throw RAFT_VALUE_UNREADABLE, and comparin
     }
   });
 
-  t.notThrows(() => fc.assert(property, runs));
+  await t.notThrowsAsync(fc.assert(property, runs));
 });
 
 test('truncated, overlong or too deeply nested bytes, and wrong lengths, throw RAFT_VALUE_UNREADABLE', (t) => {

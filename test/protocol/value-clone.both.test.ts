@@ -8,7 +8,7 @@ import { EventEmitter } from 'node:events';
 import { BlockList, SocketAddress } from 'node:net';
 import { compileFunction, runInNewContext, Script } from 'node:vm';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
 import { valueToBytes } from '../../src/protocol/value.js';
 import { trials } from '../support/seeds.js';
@@ -27,7 +27,7 @@ function pathOfRefusal(value: unknown): unknown {
 }
 
 for (const [name, values] of Object.entries({ 'plain data': plainValue, anything: anyValue })) {
-  test(`a decoded value equals its structured clone, and encodes to the same bytes again: ${name}`, (t) => {
+  test(`a decoded value equals its structured clone, and encodes to the same bytes again: ${name}`, async (t) => {
     const property = fc.property(values, (value) => {
       const bytes = valueToBytes(value);
 
@@ -35,7 +35,7 @@ for (const [name, values] of Object.entries({ 'plain data': plainValue, anything
       assert.deepStrictEqual(valueToBytes(decoded(bytes)), bytes);
     });
 
-    t.notThrows(() => fc.assert(property, runs));
+    await t.notThrowsAsync(fc.assert(property, runs));
   });
 }
 

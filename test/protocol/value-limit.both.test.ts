@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Codec, codecs } from '../../src/api/codec.js';
 import { tryOrUndefined } from '../../src/base/errors.js';
 import { jsonToBytes } from '../../src/protocol/encoding/json-writer.js';
@@ -30,7 +30,7 @@ function assertExact({ encode }: Codec, value: unknown, bytes = encode(value)): 
 
 soak(
   'a value is accepted with a limit equal to its size, and rejected with a limit one byte smaller',
-  (t) => {
+  async (t) => {
     const examples = [
       // The start of each of these is longer in MessagePack than the whole in the general encoding.
       ['é'.repeat(9_000), new Set()],
@@ -45,12 +45,12 @@ soak(
 
     const law = fc.property(anything, (value) => assertExact(codecs.balsa, value));
 
-    t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 500, examples }));
+    await t.notThrowsAsync(fc.assert(law, { seed: 1, numRuns: 500, examples }));
     t.notThrows(() => assertExact(codecs.bytes, new Uint8Array(9)));
   },
 );
 
-test('the json codec produces the same text as JSON.stringify(), and enforces the size limit exactly @slow', (t) => {
+test('the json codec produces the same text as JSON.stringify(), and enforces the size limit exactly @slow', async (t) => {
   const named = { toJSON: (key: unknown) => [typeof key, key] };
   const cycle: unknown[] = [];
   cycle.push({ cycle });
@@ -78,5 +78,5 @@ test('the json codec produces the same text as JSON.stringify(), and enforces th
     else assert.throws(() => codecs.json.encode(value), /of (Map|Set|Error|Symbol)\b|a Symbol/);
   });
 
-  t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 1_000, examples }));
+  await t.notThrowsAsync(fc.assert(law, { seed: 1, numRuns: 1_000, examples }));
 });

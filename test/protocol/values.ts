@@ -2,7 +2,7 @@
  * Provides generators of arbitrary values for property tests, and a strict way to compare values.
  */
 import * as types from 'node:util/types';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeValue, valueToBytes } from '../../src/protocol/value.js';
 
 export function decoded(bytes: Buffer): unknown {

@@ -6,7 +6,7 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createConfiguration } from '../../src/raft/configuration.js';
 import {
   hasQuorum,
@@ -34,8 +34,8 @@ function naive(nodes: readonly string[], values: ReadonlyMap<string, number>): n
   return 0;
 }
 
-test('pitfall 16: quorumValue() is the highest value that a majority of 1 to 9 voters has reached (etcd quorum/quick_test.go)', (t) => {
-  fc.assert(
+test('pitfall 16: quorumValue() is the highest value that a majority of 1 to 9 voters has reached (etcd quorum/quick_test.go)', async (t) => {
+  await fc.assert(
     fc.property(voters, reached, (members, values) => {
       const configuration = createConfiguration({ voters: members });
       const of = (id: string): number => values.get(id) ?? 0;
@@ -46,8 +46,8 @@ test('pitfall 16: quorumValue() is the highest value that a majority of 1 to 9 v
   t.pass();
 });
 
-test("in a joint configuration, quorumValue() is the lower of the two majorities' values (etcd joint_commit.txt)", (t) => {
-  fc.assert(
+test("in a joint configuration, quorumValue() is the lower of the two majorities' values (etcd joint_commit.txt)", async (t) => {
+  await fc.assert(
     fc.property(voters, voters, reached, (incoming, outgoing, values) => {
       const configuration = createConfiguration({ voters: incoming, outgoing });
       const of = (id: string): number => values.get(id) ?? 0;
@@ -59,8 +59,8 @@ test("in a joint configuration, quorumValue() is the lower of the two majorities
   t.pass();
 });
 
-test('learners never affect quorumValue()', (t) => {
-  fc.assert(
+test('learners never affect quorumValue()', async (t) => {
+  await fc.assert(
     fc.property(voters, reached, (members, values) => {
       const learners = ids.filter((id) => !members.includes(id));
       const withLearners = createConfiguration({ voters: members, learners });
@@ -72,11 +72,11 @@ test('learners never affect quorumValue()', (t) => {
   t.pass();
 });
 
-test('voteResult() is won with a majority of votes, lost once that is impossible, and otherwise pending', (t) => {
+test('voteResult() is won with a majority of votes, lost once that is impossible, and otherwise pending', async (t) => {
   const answer = fc.constantFrom(true, false, undefined);
   const answers = fc.array(answer, { minLength: ids.length, maxLength: ids.length });
   const outgoings = fc.option(voters, { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(voters, outgoings, answers, (incoming, outgoing, given) => {
       const votes = new Map<string, boolean>();
       for (const [i, id] of ids.entries()) {
@@ -112,9 +112,9 @@ for (const [size, majority] of [1, 2, 2, 3, 3, 4, 4, 5, 5].entries()) {
   });
 }
 
-test('two quorums of one configuration always share a voter', (t) => {
+test('two quorums of one configuration always share a voter', async (t) => {
   const subset = fc.uniqueArray(fc.constantFrom(...ids));
-  fc.assert(
+  await fc.assert(
     fc.property(voters, subset, subset, (members, some, others) => {
       const configuration = createConfiguration({ voters: members });
       fc.pre(hasQuorum(configuration, (id) => some.includes(id)));
@@ -125,12 +125,12 @@ test('two quorums of one configuration always share a voter', (t) => {
   t.pass();
 });
 
-test('hasQuorumOfBits(), which takes bit masks, agrees with hasQuorum(), including in joint configurations', (t) => {
+test('hasQuorumOfBits(), which takes bit masks, agrees with hasQuorum(), including in joint configurations', async (t) => {
   const bitsOf = (some: readonly string[]): number =>
     some.reduce((bits, id) => bits | (1 << ids.indexOf(id)), 0);
   const outgoing = fc.oneof(fc.constant<string[]>([]), voters);
 
-  fc.assert(
+  await fc.assert(
     fc.property(voters, outgoing, fc.subarray(ids), (incoming, leaving, present) => {
       const configuration = createConfiguration({ voters: incoming, outgoing: leaving });
       const expected = hasQuorum(configuration, (id) => present.includes(id));

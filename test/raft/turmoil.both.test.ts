@@ -8,7 +8,7 @@
  * vote. Project names in parentheses refer to similar tests in those projects.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { trials } from '../support/seeds.js';
 import { sized, soak } from '../support/soak.js';
 import { TestNetwork } from './harness/network.js';
@@ -49,8 +49,8 @@ for (const sizes of [
 ]) {
   sized(
     `clusters of ${sizes} nodes stay safe and converge despite lost, duplicated and reordered messages, partitions and crashes (tigerbeetle vopr) @slow`,
-    (t) => {
-      fc.assert(
+    async (t) => {
+      await fc.assert(
         fc.property(history(sizes), (options) => {
           requireConvergence(runTurmoil(options), 300);
         }),
@@ -61,8 +61,8 @@ for (const sizes of [
   );
 }
 
-sized('a cluster with a learner stays safe and converges under random faults', (t) => {
-  fc.assert(
+sized('a cluster with a learner stays safe and converges under random faults', async (t) => {
+  await fc.assert(
     fc.property(history([3]), (options) => {
       const voters = ['n1', 'n2', 'n3'];
       requireConvergence(runTurmoil({ ...options, voters, learners: ['n4'] }), 300);

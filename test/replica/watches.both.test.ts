@@ -4,7 +4,7 @@
  * reports.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { clientFrame } from '../../src/protocol/frames.js';
 import { WatchIndex } from '../../src/replica/watches/watch-index.js';
@@ -16,7 +16,7 @@ import { frameOf, Watcher } from './watcher.js';
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const everything = { since: 1, start: '', end: undefined };
 
-test('the watch index finds exactly the watches whose range contains a given key @slow', (t) => {
+test('the watch index finds exactly the watches whose range contains a given key @slow', async (t) => {
   const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\xff'), maxLength: 3 });
   const span = fc.oneof(
     key.map((start) => ({ start, end: `${start}\0` as string | undefined })),
@@ -39,7 +39,7 @@ test('the watch index finds exactly the watches whose range contains a given key
     return `${found.map(({ id }) => id).sort()}` === `${expected.map(({ id }) => id).sort()}`;
   });
 
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 soak('a change checks only a few of 100,000 unrelated watches', (t) => {

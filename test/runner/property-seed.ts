@@ -1,7 +1,7 @@
 /**
  * Sets the global fast-check seed. The runner loads this first, so that no property runs unseeded.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { propertySeed } from '../support/seeds.js';
 
 fc.configureGlobal({ seed: propertySeed() });

@@ -8,7 +8,7 @@ import * as fs from 'node:fs';
 import { join, relative } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { root } from '../package/project.js';
 import { directoryOf } from '../support/directory.js';
 import { hangMs } from '../support/hang.js';
@@ -82,7 +82,7 @@ test.serial(
     const bad = 'export const = ;';
     const text = fc.constantFrom('export const n = 1;', 'export const n = 2;', bad, undefined);
 
-    for (const texts of fc.sample(fc.tuple(text, text), 16)) {
+    for (const texts of await fc.sample(fc.tuple(text, text), 16)) {
       for (const [at, name] of names.entries()) {
         if (texts[at] === undefined) fs.rmSync(join(cwd, `${name}.ts`), { force: true });
         else save(`${name}.ts`, texts[at]);

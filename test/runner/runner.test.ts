@@ -15,7 +15,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { root } from '../package/project.js';
 import { directoryOf } from '../support/directory.js';
 import { checksumOf } from '../support/rotation.js';
@@ -108,8 +108,8 @@ test('the source checksum depends on the code, but not on line endings or unrela
   t.not(sumOf({ 'sub/a.ts': 'b\n' }), sum);
 });
 
-test('a fast-check property test without an explicit seed generates the same values each time', (t) => {
-  t.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), 20));
+test('a fast-check property test without an explicit seed generates the same values each time', async (t) => {
+  t.deepEqual(await fc.sample(fc.nat(), 20), await fc.sample(fc.nat(), 20));
 });
 
 test("a test's CPU time is attributed to the file whose text best matches the test's title", (t) => {

@@ -4,7 +4,7 @@
  * the middle of a commit, so that it does not block its node.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { codecs } from '../../src/api/codec.js';
 import { storedRecord } from '../../src/protocol/once-record.js';
 import { EncodedValue } from '../../src/protocol/value.js';
@@ -36,7 +36,7 @@ test('a check of a key range passes unless a key in that range was added, change
   }
 });
 
-test('arbitrary commits never crash the state machine, and pausing between steps changes neither responses nor state @slow', (t) => {
+test('arbitrary commits never crash the state machine, and pausing between steps changes neither responses nor state @slow', async (t) => {
   const record = storedRecord({ method: 'set', result: { succeeded: true } }, codecs.balsa, 999);
   const key = fc.constantFrom('a', 'b', 'c');
   const args = fc.array(fc.constantFrom(0, 1, 2, 3, 7, 999, -1, 0.5, Number.NaN), { maxLength: 4 });
@@ -78,7 +78,7 @@ test('arbitrary commits never crash the state machine, and pausing between steps
     return [answers, snapshotOf(machine)];
   };
 
-  fc.assert(
+  await fc.assert(
     fc.property(batch, (commits) => {
       t.deepEqual(run(commits.flat(), 1), run(commits.flat(), Number.POSITIVE_INFINITY));
     }),

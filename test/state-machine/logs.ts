@@ -1,7 +1,7 @@
 /**
  * Provides generators of arbitrary logs for property tests, made of the commands that clients send.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Batch, type Command, move, register } from '../protocol/batches.js';
 import type { StoreModel } from './model.js';
 

@@ -4,12 +4,13 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
+import { withErrorInReport } from '../support/property-report.js';
 import { trials } from '../support/seeds.js';
 import { asWritten, type Entry, keys, logs } from './logs.js';
 import { keysIn, type Row, StoreModel } from './model.js';
@@ -44,7 +45,7 @@ function play(
   }
 }
 
-test('any log gives the same responses and state as a plain map that deduplicates retries @slow', (t) => {
+test('any log gives the same responses and state as a plain map that deduplicates retries @slow', async (t) => {
   const property = fc.property(logs, (log) => {
     const machine = new StateMachine(limits);
     const model = new StoreModel(limits);
@@ -59,9 +60,7 @@ test('any log gives the same responses and state as a plain map that deduplicate
     });
   });
 
-  t.notThrows(() =>
-    fc.assert(property, { numRuns: trials(50, 2_000), includeErrorInReport: true }),
-  );
+  await t.notThrowsAsync(fc.assert(property, { numRuns: trials(50, 2_000), ...withErrorInReport }));
 });
 
 const question = fc.record<Question>({
@@ -99,7 +98,7 @@ function readsAsModel(machine: StateMachine, model: StoreModel, question: Questi
   else assert.deepEqual(updates, { changes, missed: undefined });
 }
 
-test('gets, range reads and watches match the model at every revision since the last compaction', (t) => {
+test('gets, range reads and watches match the model at every revision since the last compaction', async (t) => {
   const questions = fc.array(question, { minLength: 5, maxLength: 15, size: 'max' });
   const property = fc.property(logs, questions, (log, asked) => {
     const machine = new StateMachine(limits);
@@ -109,12 +108,10 @@ test('gets, range reads and watches match the model at every revision since the 
     for (const each of asked) readsAsModel(machine, model, each);
   });
 
-  t.notThrows(() =>
-    fc.assert(property, { numRuns: trials(40, 1_500), includeErrorInReport: true }),
-  );
+  await t.notThrowsAsync(fc.assert(property, { numRuns: trials(40, 1_500), ...withErrorInReport }));
 });
 
-test('replicas have the same state at every index, even if one produces no responses or is restored from snapshots (pitfalls 25, 34) @slow', (t) => {
+test('replicas have the same state at every index, even if one produces no responses or is restored from snapshots (pitfalls 25, 34) @slow', async (t) => {
   const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
   const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
     const answering = new StateMachine(limits);
@@ -142,7 +139,5 @@ test('replicas have the same state at every index, even if one produces no respo
     for (const [snapshot, expected] of snapshots) assert.deepEqual(bytesOf(snapshot), expected);
   });
 
-  t.notThrows(() =>
-    fc.assert(property, { numRuns: trials(15, 1_500), includeErrorInReport: true }),
-  );
+  await t.notThrowsAsync(fc.assert(property, { numRuns: trials(15, 1_500), ...withErrorInReport }));
 });

@@ -3,7 +3,7 @@
  * prefix. `model.both.test.ts` also compares it with a model. Deleted keys stay in the key index
  * until their history is compacted, so a move has to skip over them.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
 import { trials } from '../support/seeds.js';
@@ -57,7 +57,7 @@ test('a move finds a key that was added among deleted keys that an earlier move 
 
 soak(
   'a move always takes the first keys, after any sequence of sets, deletes and compactions',
-  (t) => {
+  async (t) => {
     const place = fc.nat({ max: 1_199 });
     const step = fc.oneof(
       fc.record({
@@ -86,7 +86,7 @@ soak(
       }
     });
 
-    fc.assert(property, { numRuns: trials(20, 300) });
+    await fc.assert(property, { numRuns: trials(20, 300) });
   },
 );
 

@@ -3,7 +3,7 @@
  * memory. After a node's thread has exited, a full snapshot is rebuilt from the two.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import type { StoreOptions } from '../../src/replica/boot.js';
 import { sortKeys } from '../../src/state-machine/keys/key-sort.js';
@@ -48,7 +48,7 @@ const commands = fc.array(
 
 soak(
   'the full snapshot rebuilt from a partial one is byte-identical to the original, whatever was applied since',
-  (t) => {
+  async (t) => {
     const property = fc.property(commands, commands, commands, (first, second, later) => {
       const { write, save } = store();
       write(first);
@@ -64,7 +64,7 @@ soak(
       );
     });
 
-    t.notThrows(() => fc.assert(property, { seed: 1 }));
+    await t.notThrowsAsync(fc.assert(property, { seed: 1 }));
   },
 );
 
@@ -156,7 +156,7 @@ test('rebuilding a snapshot throws RAFT_STORAGE_CORRUPT if a key is missing from
   t.throws(whole, { code: 'RAFT_STORAGE_CORRUPT', message: /key count is 2, but .* has 1\./ });
 });
 
-test("sortKeys() returns keys in the store's order, without duplicates @slow", (t) => {
+test("sortKeys() returns keys in the store's order, without duplicates @slow", async (t) => {
   const text = fc.string({ unit: fc.constantFrom('\0', 'a', 'é'), maxLength: 7 });
   const names = fc.array(fc.tuple(fc.constantFrom('', 'same/beginning/'), text), { size: 'large' });
   const property = fc.property(names, (list) => {
@@ -172,5 +172,5 @@ test("sortKeys() returns keys in the store's order, without duplicates @slow", (
     t.deepEqual([...sortKeys(records, repeated)], ordered);
   });
 
-  fc.assert(property, { seed: 1, numRuns: 20 });
+  await fc.assert(property, { seed: 1, numRuns: 20 });
 });

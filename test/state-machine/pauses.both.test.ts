@@ -4,7 +4,7 @@
  * split up in the same way. A session caches a client's responses in case it retries. A digest is a
  * hash of a node's state, which nodes compare to detect divergence.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { EncodedValue } from '../../src/protocol/value.js';
 import { reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
@@ -144,7 +144,7 @@ soak(
   },
 );
 
-sized('responses and state do not depend on where the work pauses @slow', (t) => {
+sized('responses and state do not depend on where the work pauses @slow', async (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
   const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
     const [slow, quick] = [new StateMachine(), new StateMachine()];
@@ -161,7 +161,7 @@ sized('responses and state do not depend on where the work pauses @slow', (t) =>
     }
   });
 
-  fc.assert(property, { numRuns: trials(8, 100) });
+  await fc.assert(property, { numRuns: trials(8, 100) });
 });
 
 test('installing a snapshot cancels an entry that is only partly applied', (t) => {

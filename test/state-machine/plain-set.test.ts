@@ -1,13 +1,14 @@
 /** Tests that the fast path for a `set` without options behaves like the general path. */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { anyRevision } from '../../src/protocol/command.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, type Command, del, set } from '../protocol/batches.js';
 import { snapshotOf } from '../protocol/snapshots.js';
+import { withErrorInReport } from '../support/property-report.js';
 
-test('the fast and general paths of set give the same responses and state, even at the limits', (t) => {
+test('the fast and general paths of set give the same responses and state, even at the limits', async (t) => {
   const step = fc.record({
     kind: fc.constantFrom('set', 'set', 'set', 'ttl', 'delete'),
     key: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
@@ -30,6 +31,6 @@ test('the fast and general paths of set give the same responses and state, even 
     for (const { outcome } of plain?.answers ?? []) outcomes.add(outcome);
   });
 
-  fc.assert(property, { numRuns: 30, seed: 1, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 30, seed: 1, ...withErrorInReport });
   t.deepEqual([...outcomes].sort(), ['absent', 'full', 'ok']);
 });

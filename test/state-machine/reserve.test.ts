@@ -5,7 +5,7 @@
  * numbered version of the on-disk layout (see docs/compatibility.md).
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { commandFlag } from '../../src/protocol/command.js';
 import { currentRules } from '../../src/state-machine/settings.js';
@@ -32,16 +32,18 @@ const part = fc.oneof(
   fc.record({ kind: fc.constant('increment'), key, value: fc.constant(1), args: fc.tuple(ttlMs) }),
 );
 
-test('a full store accepts a commit if its reserveBytes covers its growth, and rejects it otherwise @slow', (t) => {
+test('a full store accepts a commit if its reserveBytes covers its growth, and rejects it otherwise @slow', async (t) => {
   const before = fc.array(setOf(fc.oneof(key, fc.constantFrom('m/1', 'm/2', 'n/1', 'nnn/2'))));
   const writes = fc.uniqueArray(part, { selector: ({ key }) => key });
   const moves = fc.constantFrom([], [move('m/', 'n/', 2)], [move('m/', 'nnn/', 2)]);
-  const property = fc.property(before, writes, moves, (sets, ...parts) => {
+  const property = fc.property(before, writes, moves, (sets, written, moved) => {
     const run = (bytesMax: number, reserveBytes?: number) => {
       const machine = new StateMachine();
       apply(machine, 1, { commands: [clock('run'), ...sets, limit(bytesMax)] });
       const { byteLength } = machine;
-      const [{ outcome }] = apply(machine, 2, { commands: commit(reserveBytes, ...parts.flat()) });
+      const [{ outcome }] = apply(machine, 2, {
+        commands: commit(reserveBytes, ...written, ...moved),
+      });
       return { outcome, growth: machine.byteLength - byteLength };
     };
     const free = run(2 ** 20);
@@ -54,7 +56,7 @@ test('a full store accepts a commit if its reserveBytes covers its growth, and r
     }
   });
 
-  fc.assert(property, { numRuns: trials(60, 3_000) });
+  await fc.assert(property, { numRuns: trials(60, 3_000) });
 });
 
 test('a commit that the leader accepted only because it set reserveBytes is not applied if it needs more than that', (t) => {

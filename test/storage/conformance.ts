@@ -5,7 +5,7 @@
  */
 
 import test, { type ExecutionContext } from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
 import { trials } from '../support/seeds.js';
@@ -474,7 +474,7 @@ function testLimits(name: string, create: CreatePlace): void {
 function testAgainstModel(name: string, create: CreatePlace): void {
   sized(
     `${name}: after random operations and restarts, the storage matches an array-based model @slow`,
-    (t) => {
+    async (t) => {
       const property = fc.property(steps, fc.nat(7), (list, restartEvery) => {
         const place = create(tight);
         const model = new StorageModel();
@@ -486,7 +486,7 @@ function testAgainstModel(name: string, create: CreatePlace): void {
         }
         t.deepEqual(observe(place.open()), model.observe());
       });
-      t.notThrows(() => fc.assert(property, { numRuns: trials(20, 300) }));
+      await t.notThrowsAsync(fc.assert(property, { numRuns: trials(20, 300) }));
     },
   );
 }

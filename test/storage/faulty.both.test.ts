@@ -8,7 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
@@ -123,7 +123,7 @@ for (const [name, faults] of kinds) {
   const register = name === 'EIO' || name === 'flipped bits' ? sized : soak;
   register(
     `with ${name}, acknowledged data is either recovered or reported as corrupt @slow`,
-    (t) => {
+    async (t) => {
       const counts = { failed: 0, corrupt: 0, sound: 0 };
       const property = fc.property(steps, fc.nat(), (list, seed) => {
         const disk = new SimulatedDisk();
@@ -148,7 +148,7 @@ for (const [name, faults] of kinds) {
         }
       });
 
-      t.notThrows(() => fc.assert(property, { numRuns }));
+      await t.notThrowsAsync(fc.assert(property, { numRuns }));
       const isSilent = name === 'flipped bits' || name === 'misdirected writes';
       t.true(isSilent ? counts.corrupt > enough : counts.failed > enough, JSON.stringify(counts));
       t.true(counts.sound > enough, JSON.stringify(counts));

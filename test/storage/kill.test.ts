@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { reserveMemory } from '../../src/base/memory/lazy-memory.js';
 import {
   createMemory,
@@ -112,13 +112,13 @@ function killAtEveryStore(list: readonly Step[]): number {
   return deaths;
 }
 
-test('a thread killed after any memory write leaves the old log, the new log, or the old one without its conflicting entries @slow', (t) => {
+test('a thread killed after any memory write leaves the old log, the new log, or the old one without its conflicting entries @slow', async (t) => {
   let deaths = 0;
   const property = fc.property(steps, (list) => {
     deaths += killAtEveryStore(list);
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 100 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 100 }));
   t.true(deaths > 5_000, `${deaths} deaths`);
 });
 

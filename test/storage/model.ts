@@ -3,7 +3,7 @@
  * random steps that are valid in any state, so that a property test can run any sequence of them.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Entry, HardState } from '../../src/raft/message.js';
 import type { Snapshot, Storage, StorageResult } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';

@@ -9,7 +9,7 @@
  */
 
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
@@ -117,7 +117,7 @@ function assertFound({ disk, allowed }: Cut, survival: Survival, seed: number): 
 }
 
 for (const survival of ['none', 'all', 'some'] as const) {
-  test(`synced data survives a power loss at any write, when ${survival} of the unsynced sectors are kept @slow`, (t) => {
+  test(`synced data survives a power loss at any write, when ${survival} of the unsynced sectors are kept @slow`, async (t) => {
     let cutsSeen = 0;
     const property = fc.property(
       steps,
@@ -135,7 +135,7 @@ for (const survival of ['none', 'all', 'some'] as const) {
       propertySeed(),
       ...failedSeeds['power cuts'].slice(0, times(0, Infinity)),
     ]) {
-      t.notThrows(() => fc.assert(property, { seed, numRuns: times(8, 60) }));
+      await t.notThrowsAsync(fc.assert(property, { seed, numRuns: times(8, 60) }));
     }
     t.true(cutsSeen > times(20, 1_000), `${cutsSeen} cuts`);
   });

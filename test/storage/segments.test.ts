@@ -4,7 +4,7 @@
  * log, and trimming from its start.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { footprint } from '../../src/storage/memory/layout.js';
 import { Segments } from '../../src/storage/memory/segments.js';
 
@@ -57,7 +57,7 @@ const operations = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('under random operations, payloads never overlap or span segments, and empty segments are freed', (t) => {
+test('under random operations, payloads never overlap or span segments, and empty segments are freed', async (t) => {
   const property = fc.property(operations, (list) => {
     let segments = new Segments({ logBytes, segmentBytes });
     let held: Held[] = [];
@@ -84,7 +84,7 @@ test('under random operations, payloads never overlap or span segments, and empt
     }
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 400 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 400 }));
 });
 
 test('fits() is true exactly when there are enough free segments for the payloads', (t) => {

@@ -6,7 +6,7 @@
  */
 import { mock } from 'node:test';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { openFileStorage, type Storage, verifyLog } from '../../src/storage/index.js';
 import { snapshotPath } from '../../src/storage/snapshot/snapshot-files.js';
@@ -82,7 +82,7 @@ test('a snapshot that is truncated at any byte is ignored in favor of the previo
   }
 });
 
-test('a snapshot with any checksummed bit flipped is ignored in favor of the previous one (pitfall 38)', (t) => {
+test('a snapshot with any checksummed bit flipped is ignored in favor of the previous one (pitfall 38)', async (t) => {
   const disk = write();
   // Each checksum is followed by four bytes of padding.
   const isChecked = (at: number): boolean => at < 44 || (at >= 48 && at < fileBytes - 4);
@@ -91,7 +91,7 @@ test('a snapshot with any checksummed bit flipped is ignored in favor of the pre
     flipped.damage(newest, at, 1 << bit);
     return beginning(flipped) === (isChecked(at) ? '20 with 20' : '30 with 30');
   });
-  t.notThrows(() => fc.assert(property, { numRuns: times(200, 1_000) }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: times(200, 1_000) }));
 });
 
 test('saving a small snapshot allocates no buffer larger than 64 KiB', (t) => {

@@ -7,7 +7,7 @@
  * write.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
@@ -86,7 +86,7 @@ function areLikeTorn(bytes: Buffer, sequence: number, flips: readonly Flip[]): b
   return !records.some((place) => isSound(place) && place.durableOffset > first);
 }
 
-test('flipped bits in a durable log are reported as RAFT_STORAGE_CORRUPT, unless they are harmless or look like a torn tail @slow', (t) => {
+test('flipped bits in a durable log are reported as RAFT_STORAGE_CORRUPT, unless they are harmless or look like a torn tail @slow', async (t) => {
   const { disk, state, paths } = closedLog();
   const newest = Buffer.alloc(options.segmentBytes);
   disk.open(paths.at(-1) ?? '', 'existing').read(newest, 0);
@@ -111,18 +111,18 @@ test('flipped bits in a durable log are reported as RAFT_STORAGE_CORRUPT, unless
   // From seed 532465235: damages the last entry and the only marker that shows it was durable.
   const torn = [4, 4].map((file, at) => ({ file, at: [264, 432][at] ?? 0, mask: 1 }));
 
-  t.notThrows(() => fc.assert(property, { numRuns: 1_500, examples: [[torn]] }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 1_500, examples: [[torn]] }));
   t.true(found > 300, `${found} found`);
 });
 
-test('a truncated or missing segment file is reported as RAFT_STORAGE_CORRUPT', (t) => {
+test('a truncated or missing segment file is reported as RAFT_STORAGE_CORRUPT', async (t) => {
   const { disk, paths } = closedLog();
   const property = fc.property(fc.nat(paths.length - 1), fc.nat(2_047), (file, size) => {
     const damaged = disk.clone();
     damaged.truncate(paths[file] ?? '', size);
     t.is(outcomeOf(damaged), 'RAFT_STORAGE_CORRUPT in a file');
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 200 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 200 }));
 
   for (const path of paths.slice(1)) {
     const damaged = disk.clone();
@@ -215,7 +215,7 @@ function recordOf(disk: SimulatedDisk, index: number): number {
   return at;
 }
 
-test('records of any length are read back as written, up to the first damaged one', (t) => {
+test('records of any length are read back as written, up to the first damaged one', async (t) => {
   const segment = { sequence: 3, directoryId: 99 };
   const property = fc.property(
     fc.array(fc.uint8Array({ maxLength: 60 }), { minLength: 1, maxLength: 12 }),
@@ -253,5 +253,5 @@ test('records of any length are read back as written, up to the first damaged on
       t.true(intact.length >= places.filter((start) => start <= flipped).length - 1);
     },
   );
-  t.notThrows(() => fc.assert(property, { numRuns: 200 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 200 }));
 });

@@ -2,7 +2,7 @@
  * Tests `DueHeap`, a priority queue that orders elements by due time and then by sequence number.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Due, DueHeap } from '../../../src/base/time/due-heap.js';
 
 type Command = { push: number } | 'pop' | { keepBelow: number };
@@ -19,8 +19,8 @@ const commands: fc.Arbitrary<Command[]> = fc.array(
 const sorted = (elements: readonly Due[]): Due[] =>
   [...elements].sort((some, other) => some.dueMs - other.dueMs || some.sequence - other.sequence);
 
-test('under random operations, the heap behaves like a list sorted by due time and then by sequence', (t) => {
-  fc.assert(
+test('under random operations, the heap behaves like a list sorted by due time and then by sequence', async (t) => {
+  await fc.assert(
     fc.property(commands, (run) => {
       const heap = new DueHeap<Due>();
       let model: Due[] = [];

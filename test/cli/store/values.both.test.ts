@@ -4,7 +4,7 @@
  * `bytes` codec, a store holds only raw bytes.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type CodecName, codecs } from '../../../src/api/codec.js';
 import { formatKey, parseKey } from '../../../src/cli/commands/store/key-argument.js';
 import { encodeInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
@@ -30,17 +30,17 @@ const anyText = fc.string({
   ),
 });
 
-test('get prints a JSON-compatible value as plain JSON without control characters', (t) => {
+test('get prints a JSON-compatible value as plain JSON without control characters', async (t) => {
   const check = fc.property(fc.jsonValue(), anyText, (json, text) => {
     const value = { [text]: [json, text], $ref: json };
     t.deepEqual(JSON.parse(printed(value)), value);
     t.notRegex(printed(value), dangerous);
   });
 
-  fc.assert(check, { seed: 1 });
+  await fc.assert(check, { seed: 1 });
 });
 
-soak('passing the output of get to set stores the same value', (t) => {
+soak('passing the output of get to set stores the same value', async (t) => {
   const kinds = { withBigInt: true, withDate: true, withMap: true, withSet: true };
   const key = fc.oneof(fc.constantFrom('$balsa', 'value', '__proto__'), anyText);
   const anything = fc.anything({ ...kinds, withTypedArray: true, withBoxedValues: true, key });
@@ -49,7 +49,7 @@ soak('passing the output of get to set stores the same value', (t) => {
     t.deepEqual(stored(printed(value)), structuredClone(value));
   });
 
-  fc.assert(check, { seed: 1, numRuns: 300 });
+  await fc.assert(check, { seed: 1, numRuns: 300 });
 });
 
 test('get prints values that JSON cannot represent, such as BigInt, Date and Map, with a $balsa tag', (t) => {
@@ -144,12 +144,12 @@ test('with the bytes codec, set accepts the output of get only with --json or --
   t.deepEqual(stored(word, { form: 'text' }, 'bytes'), Buffer.from(word));
 });
 
-test('a key is printed safely on one line, and --quoted reads it back', (t) => {
+test('a key is printed safely on one line, and --quoted reads it back', async (t) => {
   const check = fc.property(anyText, (key) => {
     t.notRegex(formatKey(key), dangerous);
     t.is(parseKey('key', formatKey(key), { quoted: true }), key);
   });
 
-  fc.assert(check, { seed: 1, numRuns: 300 });
+  await fc.assert(check, { seed: 1, numRuns: 300 });
   t.is(formatKey('user/ü 7'), 'user/ü 7');
 });

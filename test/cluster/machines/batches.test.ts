@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createCluster } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 import { propertySeed } from '../../support/seeds.js';
@@ -67,7 +67,7 @@ for (const codec of ['balsa', 'json']) {
     };
 
     await fc.assert(
-      fc.asyncProperty(fc.array(call, { maxLength: 20 }), values, async (calls, question) => {
+      fc.property(fc.array(call, { maxLength: 20 }), values, async (calls, question) => {
         t.deepEqual(await Promise.all(calls.map(make)), calls.map(expectedOf));
         const reads = [
           cluster.query(question),

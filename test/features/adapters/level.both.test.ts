@@ -3,7 +3,7 @@
  * does not cover.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
 import { createCluster, openStore } from '../../../src/index.js';
 import { impostors } from '../../support/odd-objects.js';
@@ -42,7 +42,7 @@ onEachStore(
       size: 'max',
     });
 
-    const property = fc.asyncProperty(keys, scans, bytes, async (all, scan, target) => {
+    const property = fc.property(keys, scans, bytes, async (all, scan, target) => {
       await db.clear();
       await db.batch(all.map((key) => ({ type: 'put', key, value: key })));
       const sign = scan.reverse ? -1 : 1;

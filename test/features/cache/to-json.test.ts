@@ -1,7 +1,7 @@
 /** Tests how the cache copies class instances and applies their `toJSON` methods. */
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { copyOf, pack } from '../../../src/features/cache/format/payload.js';
 import { cacheOf, storeOf } from './helpers.js';
 
@@ -182,7 +182,7 @@ test('toJSON is not called for the rest of a value that is already too large', (
   t.true(calls <= 100);
 });
 
-test('any mix of class instances and JSON data has the same JSON after it is copied', (t) => {
+test('any mix of class instances and JSON data has the same JSON after it is copied', async (t) => {
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
       { maxDepth: 4 },
@@ -194,7 +194,7 @@ test('any mix of class instances and JSON data has the same JSON after it is cop
     ),
   }));
 
-  fc.assert(
+  await fc.assert(
     fc.property(tree, (value) => {
       t.is(JSON.stringify(copied([value])), JSON.stringify([value]));
     }),

@@ -5,7 +5,7 @@
  * operations that the checker finds for a valid history.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../src/base/prng.js';
 import { checkCalls } from '../../../src/lab/check/call-check.js';
 import type { Nanoseconds } from '../../../src/lab/check/event.js';
@@ -31,7 +31,7 @@ sized(
   'checkHistory() and checkCalls() agree with a brute-force search on small random histories',
   async (t) => {
     const counts = { linearizable: 0, illegal: 0, unknown: 0 };
-    const property = fc.asyncProperty(fc.integer(), async (seed) => {
+    const property = fc.property(fc.integer(), async (seed) => {
       const prng = new Prng(seed);
       const operations = operationsOf(drawHistory(prng, drawShape(prng, 7)));
 
@@ -49,7 +49,7 @@ sized(
 );
 
 test('checkHistory() agrees with checkCalls() on random histories of 30 operations @slow', async (t) => {
-  const property = fc.asyncProperty(fc.integer(), async (seed) => {
+  const property = fc.property(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
     const shape = { ...drawShape(prng, 30), operations: 30, lieRate: prng.pick([0, 0.03]) };
     const operations = operationsOf(drawHistory(prng, shape));
@@ -96,7 +96,7 @@ test('a hard-to-check history in which one value is written repeatedly but read 
 });
 
 test('the reported linearization replays correctly on the model and respects real-time order @slow', async (t) => {
-  const property = fc.asyncProperty(fc.integer(), async (seed) => {
+  const property = fc.property(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
     const shape = { ...drawShape(prng, 60), operations: 60, processes: prng.int(1, 8) };
     const operations = operationsOf(drawHistory(prng, shape));
@@ -132,7 +132,7 @@ sized(
   'the operation that is blamed for an illegal history is the first whose completion makes it illegal',
   async (t) => {
     let illegal = 0;
-    const property = fc.asyncProperty(fc.integer(), async (seed) => {
+    const property = fc.property(fc.integer(), async (seed) => {
       const prng = new Prng(seed);
       const shape = { ...drawShape(prng, 8), lieRate: 0.3 };
       const events = drawHistory(prng, shape);

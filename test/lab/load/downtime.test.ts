@@ -4,7 +4,7 @@
  * combines those of all clients.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../src/base/prng.js';
 import { nextTurn } from '../../../src/base/time/clock.js';
 import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.js';
@@ -51,7 +51,7 @@ function model(writes: readonly Write[]): Downtime | undefined {
   return writes.length === 0 ? undefined : { ms, isLowerBound: downSinceMs !== undefined };
 }
 
-test('downtimeOf() agrees with a simple model on random writes from several clients', (t) => {
+test('downtimeOf() agrees with a simple model on random writes from several clients', async (t) => {
   const write = fc.record<Write>({
     startMs: fc.nat(endMs - 10),
     takesMs: fc.integer({ min: 1, max: 20 }),
@@ -59,7 +59,7 @@ test('downtimeOf() agrees with a simple model on random writes from several clie
   });
   const histories = fc.array(fc.array(write, { maxLength: 6 }), { maxLength: 3 });
 
-  fc.assert(
+  await fc.assert(
     fc.property(histories, (clients) =>
       t.deepEqual(downtimeOf(clients.map(gapsOf)), model(clients.flat())),
     ),

@@ -4,7 +4,7 @@
  * term of the entry before the first stored one, and `stableIndex` is the last persisted index.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   append,
   bytesBetween,
@@ -30,9 +30,9 @@ const someTerms = fc
   .array(fc.integer({ min: 1, max: 30 }), { maxLength: 20 })
   .map((terms) => terms.sort((a, b) => a - b));
 
-test('lastPossibleMatch() finds the same position as a linear search from the end of the log', (t) => {
+test('lastPossibleMatch() finds the same position as a linear search from the end of the log', async (t) => {
   const index = fc.integer({ min: 0, max: 25 });
-  fc.assert(
+  await fc.assert(
     fc.property(someTerms, index, fc.integer({ min: 0, max: 40 }), (terms, limit, term) => {
       let expected = Math.min(limit, terms.length);
       while (expected > 0 && (terms[expected - 1] ?? 0) > term) expected -= 1;
@@ -124,8 +124,8 @@ function compare(log: Log, { base, entries }: Model): boolean {
   );
 }
 
-test('under random appends, truncations and compactions, the log matches a plain array of entries', (t) => {
-  fc.assert(
+test('under random appends, truncations and compactions, the log matches a plain array of entries', async (t) => {
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 60 }), (changes) => {
       const log = createLog(emptyLog);
       const model: Model = { base: 0, entries: [], taken: 0 };

@@ -6,7 +6,7 @@
  * caller to store, send and apply. A "pitfall" is a numbered category of bugs in
  * docs/internals/mutation-tests.md.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InvariantError } from '../../../src/raft/index.js';
 import { sized, test, times } from '../../support/soak.js';
 import {
@@ -351,7 +351,7 @@ test('if two snapshots arrive before the next Ready batch, only the one that arr
 
 sized(
   'the cluster converges after random faults, even if logs are compacted before every node has them @slow',
-  (t) => {
+  async (t) => {
     let installs = 0;
     const rate = (max: number): fc.Arbitrary<number> =>
       fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);
@@ -370,7 +370,7 @@ sized(
       isCompactionFree: fc.constant(true),
     });
 
-    fc.assert(
+    await fc.assert(
       fc.property(options, (one) => {
         const outcome = runTurmoil(one);
         requireConvergence(outcome, 600);

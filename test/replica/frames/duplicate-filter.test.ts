@@ -3,7 +3,7 @@
  * network has duplicated.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
 import { DuplicateFilter } from '../../../src/replica/duplicate-filter.js';
 
@@ -21,10 +21,10 @@ function request(id: number, { source = 7, incarnation = 1 } = {}): Frame {
   };
 }
 
-test('each request id is accepted exactly once, even if requests arrive out of order or ids wrap around', (t) => {
+test('each request id is accepted exactly once, even if requests arrive out of order or ids wrap around', async (t) => {
   const start = fc.constantFrom(1, 4_095, 4_096, 2 ** 31 - 20);
   const sent = fc.array(fc.nat({ max: 3_000 }), { minLength: 1, maxLength: 60, size: 'max' });
-  t.notThrows(() =>
+  await t.notThrowsAsync(
     fc.assert(
       fc.property(start, sent, (first, steps) => {
         const filter = new DuplicateFilter();

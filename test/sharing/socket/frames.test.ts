@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../../src/base/errors.js';
 import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.js';
 import {
@@ -61,7 +61,7 @@ function framesIn(stream: Buffer, cuts: number[], reader: FrameReader): unknown[
   return frames;
 }
 
-test('frames are read back exactly as written, however the stream is split into chunks @slow', (t) => {
+test('frames are read back exactly as written, however the stream is split into chunks @slow', async (t) => {
   const property = fc.property(fc.array(anyFrame), anyCuts, (frames, cuts) => {
     const reader = new FrameReader(20_000);
     const written = frames.map((frame) => ({ ...frame }));
@@ -69,10 +69,10 @@ test('frames are read back exactly as written, however the stream is split into 
     t.is(reader.unreadBytes, 0);
   });
 
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
-test('a corrupted stream yields frames within the size limit or RAFT_VALUE_TOO_LARGE, in bounded memory @slow', (t) => {
+test('a corrupted stream yields frames within the size limit or RAFT_VALUE_TOO_LARGE, in bounded memory @slow', async (t) => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 200 });
   const ends = { read: 0, refused: 0 };
   const property = fc.property(fc.array(anyFrame), damage, anyCuts, (frames, bytes, cuts) => {
@@ -92,7 +92,7 @@ test('a corrupted stream yields frames within the size limit or RAFT_VALUE_TOO_L
     t.true(reader.bytes.length <= 2 ** 15);
   });
 
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 
   t.true(ends.read > 20 && ends.refused > 20);
 });

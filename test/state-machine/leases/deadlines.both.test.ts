@@ -5,7 +5,7 @@
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { apply, applyEach, type Command, clock, del, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
@@ -22,7 +22,7 @@ function started(): StateMachine {
 
 sized(
   'a key expires exactly at its expiry time, across leader changes, new runs and snapshots @slow',
-  (t) => {
+  async (t) => {
     const key = fc.constantFrom('a', 'b', 'c', 'd');
     const kind = fc.constantFrom('set', 'set', 'plain', 'add', 'delete', 'term', 'run', 'snapshot');
     const steps = fc.array(fc.tuple(kind, key, fc.integer({ min: 1, max: 50 }), fc.nat(15)), {
@@ -62,7 +62,7 @@ sized(
       }
     });
 
-    fc.assert(property, { numRuns: trials(2, 100) });
+    await fc.assert(property, { numRuns: trials(2, 100) });
   },
 );
 

@@ -3,7 +3,7 @@
  * (after the cluster is closed and reopened). A fencing token is a number that increases with each
  * new holder of a lock.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { localLeaseState } from '../../../src/protocol/lease-update.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
@@ -28,7 +28,7 @@ interface Place {
 
 sized(
   'under random operations, lock wait queues match a plain list, and each new holder is notified once @slow',
-  (t) => {
+  async (t) => {
     const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
     const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
     const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
@@ -72,7 +72,7 @@ sized(
       }
     });
 
-    fc.assert(property, { numRuns: trials(2, 100) });
+    await fc.assert(property, { numRuns: trials(2, 100) });
   },
 );
 

@@ -5,7 +5,7 @@
  * time.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { StoreTime } from '../../../src/state-machine/store-time.js';
 
 const dayMs = 86_400_000;
@@ -83,7 +83,7 @@ test("after the system's wall clock is set back a little, the store's wall clock
   t.is(time.wallClockMs, epochMs - 400 + 3_000);
 });
 
-test('none of the three clocks ever goes backwards, and a copy restored from a snapshot advances identically', (t) => {
+test('none of the three clocks ever goes backwards, and a copy restored from a snapshot advances identically', async (t) => {
   const ms = fc.integer({ min: 0, max: 3 * dayMs });
   const deeds = fc.array(fc.tuple(fc.constantFrom('batch', 'jump', 'run'), ms, ms));
   const property = fc.property(deeds, (all) => {
@@ -102,5 +102,5 @@ test('none of the three clocks ever goes backwards, and a copy restored from a s
     });
   });
 
-  t.notThrows(() => fc.assert(property, { seed: 1 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1 }));
 });

@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
+import { withErrorInReport } from '../../support/property-report.js';
 import { trials } from '../../support/seeds.js';
 import { sized, soak } from '../../support/soak.js';
 import { byBytes } from '../model.js';
@@ -40,7 +41,7 @@ const values = fc
 
 sized(
   'after random sets, deletes and compactions, every retained revision matches a plain Map @slow',
-  (t) => {
+  async (t) => {
     const step = fc.record({
       kind: fc.constantFrom('set', 'set', 'set', 'set', 'delete', 'delete', 'forget', 'compact'),
       key: keys,
@@ -73,7 +74,7 @@ sized(
       }
     });
 
-    t.notThrows(() => fc.assert(property, { numRuns: trials(4, 150), includeErrorInReport: true }));
+    await t.notThrowsAsync(fc.assert(property, { numRuns: trials(4, 150), ...withErrorInReport }));
   },
 );
 

@@ -6,7 +6,7 @@
  * serial }`. A data format is a numbered version of the on-disk layout (see docs/compatibility.md).
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesOf } from '../../../src/protocol/snapshot-format.js';
 import type { StoreOptions } from '../../../src/replica/boot.js';
 import { EvictedNames } from '../../../src/state-machine/sessions/evicted-names.js';
@@ -120,7 +120,7 @@ test('in a log in data format 2, a retry after eviction is applied again, as in 
   t.is(shop.paid, 2);
 });
 
-test('under random calls of add() and take(), EvictedNames behaves like a map from names to their highest serial numbers @slow', (t) => {
+test('under random calls of add() and take(), EvictedNames behaves like a map from names to their highest serial numbers @slow', async (t) => {
   const step = fc.record({ name: fc.nat(5_000), serial: fc.nat(9), isTaken: fc.boolean() });
   const property = fc.property(fc.array(step, { minLength: 3_000, maxLength: 6_000 }), (steps) => {
     const table = new EvictedNames();
@@ -134,7 +134,7 @@ test('under random calls of add() and take(), EvictedNames behaves like a map fr
     return table.size === model.size;
   });
 
-  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 5 }));
+  await t.notThrowsAsync(fc.assert(property, { seed: 1, numRuns: 5 }));
 });
 
 test('the hash of a name matches the recorded value, because snapshots store it', (t) => {

@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRaftError } from '../../../src/base/errors.js';
 import { Session } from '../../../src/state-machine/sessions/session.js';
 import { SessionTable } from '../../../src/state-machine/sessions/session-table.js';
@@ -18,7 +18,7 @@ import type { StoreLimits } from '../../../src/state-machine/settings.js';
 const windowMax = 8;
 const answer = Uint8Array.of(1);
 
-test('a response stays cached until it is acknowledged or leaves the serial window, in any order of batches', (t) => {
+test('a response stays cached until it is acknowledged or leaves the serial window, in any order of batches', async (t) => {
   const step = fc.record({
     firstSerial: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2_000 })),
     count: fc.oneof(fc.nat({ max: 6 }), fc.nat({ max: 70 })),
@@ -40,7 +40,7 @@ test('a response stays cached until it is acknowledged or leaves the serial wind
     }
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: 1_500 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 1_500 }));
 });
 
 test('a batch with more commands than the serial window does not evict its own response', (t) => {

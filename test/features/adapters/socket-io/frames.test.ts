@@ -3,7 +3,7 @@
  * writes to the store, and the stored format of keys and frames.
  */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   Inbox,
   joinParts,
@@ -12,11 +12,11 @@ import {
 } from '../../../../src/features/adapters/socket-io/frames.js';
 import { Keys } from '../../../../src/features/adapters/socket-io/keys.js';
 
-test('messages are unchanged after being packed into frames of any size and unpacked', (t) => {
+test('messages are unchanged after being packed into frames of any size and unpacked', async (t) => {
   const part = fc.oneof(fc.string({ unit: 'grapheme' }), fc.uint8Array().map(Buffer.from));
   const messages = fc.array(fc.array(part, { minLength: 1 }));
 
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.integer({ min: 6, max: 300 }), (sent, bytesMax) => {
       const [outbox, inbox] = [new Outbox(), new Inbox()];
       for (const parts of sent) outbox.add(joinParts(parts), Infinity);
