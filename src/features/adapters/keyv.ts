@@ -205,6 +205,7 @@ export class KeyvStore extends EventEmitter {
     return undefined;
   }
 
+  /** @internal */
   set disconnect(value: unknown) {
     Object.defineProperty(this, 'disconnect', { value, writable: true, configurable: true });
   }
@@ -260,8 +261,8 @@ export class KeyvStore extends EventEmitter {
   /**
    * Sets a key, with an optional TTL in milliseconds.
    *
-   * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key, except
-   * that Keyv 6 treats a negative TTL as 0 before it calls the adapter.
+   * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key. Keyv 6.3
+   * also deletes the key if the TTL that you pass to `keyv.set()` is 0.
    *
    * With Keyv 6, `ttl` may also be an expiry time in milliseconds since the Unix epoch, and the
    * call resolves to `true`. With any Keyv version, it resolves to `false` if the value is not
