@@ -3,13 +3,13 @@
  * stores their entries in a size-limited cache. The cache splits a large value into several keys,
  * called chunks.
  */
-import { Keyv } from 'keyv';
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { openStore, type Store } from '../../../src/index.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
+import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
 import {
   freezeWallClock,
   hourMs,
@@ -27,23 +27,30 @@ const refused = { code: 'RAFT_INVALID_OPTION' };
 /** The last key is long enough for the cache to hash it, although the store would accept it. */
 const keys = [...oddKeys.filter(Boolean), 'y'.repeat(200), 'y'.repeat(201)];
 
-function keyvOn(store: Store, bound: number | undefined, more: object = {}): Keyv {
-  return new Keyv(new KeyvStore(store, { bytesMax: bound }), { throwOnErrors: true, ...more });
-}
+onEachKeyv(
+  'with bytesMax, any key can be read, listed and deleted',
+  async (t, { store, major, open }) => {
+    const keyv = open({ useKeyPrefix: false }, { bytesMax });
+    const name = major === 6 ? 'balsa:keyv6:' : 'balsa:keyv:keyv';
+    const entries = [...keys.map((key) => [key, key]), ['large', 'é'.repeat(300_000)]];
 
-soakOnEachStore('with bytesMax, Keyv reads, lists and deletes any key', async (t, store) => {
-  const keyv = keyvOn(store, bytesMax, { useKeyPrefix: false });
-  const entries = [...keys.map((key) => [key, key]), ['large', 'é'.repeat(300_000)]];
+    await keyv.setMany(entries.map(([key, value]) => ({ key, value })));
 
-  await keyv.setMany(entries.map(([key, value]) => ({ key, value })));
-
-  t.deepEqual((await listOf(keyv.iterator())).sort(), entries.toSorted());
-  t.like(await openCache(store, 'balsa:keyv:keyv', { bytesMax }).stats(), { hits: 0 });
-  t.deepEqual(await keyv.get([...keys, 'absent']), [...keys, undefined]);
-  t.deepEqual([await keyv.has('large'), await keyv.deleteMany(keys)], [true, true]);
-  t.deepEqual([await keyv.delete('large'), await keyv.delete('large')], [true, false]);
-  t.deepEqual(await listOf(keyv.iterator()), []);
-});
+    t.deepEqual((await listOf(keyv.iterator())).sort(), entries.toSorted());
+    t.like(await openCache(store, name, { bytesMax }).stats(), {
+      entries: entries.length,
+      hits: 0,
+    });
+    t.deepEqual(await keyv.get([...keys, 'absent']), [...keys, undefined]);
+    t.deepEqual(
+      [await keyv.has('large'), await keyv.deleteMany(keys)],
+      [true, allDeleted(major, keys)],
+    );
+    t.deepEqual([await keyv.delete('large'), await keyv.delete('large')], [true, false]);
+    t.deepEqual(await listOf(keyv.iterator()), []);
+  },
+  soakOnEachStore,
+);
 
 soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', async (t, store) => {
   const driver = balsaDriver({
@@ -94,11 +101,11 @@ onEachStore('with bytesMax, an entry expires after its TTL @slow', async (t, sto
   t.deepEqual([await driver.getKeys(), await adapter.delete('ends')], [['stays'], false]);
 });
 
-onEachStore(
+onEachKeyv(
   'adding or removing bytesMax between deployments never makes a stale entry reappear @slow',
-  async (t, store) => {
+  async (t, { store, open }) => {
     const deployments = [
-      (bound?: number) => keyvOn(store, bound),
+      (bound?: number) => open({}, { bytesMax: bound }),
       (bound?: number) => {
         const { getItem, setItem, removeItem, clear } = balsaDriver({
           store,
@@ -182,38 +189,45 @@ test.serial('an invalid bytesMax is rejected immediately', (t) => {
   t.throws(() => new KeyvStore(store, { bytesMax, namespace: 'pages' }), refused);
 });
 
-soak('with bytesMax, each namespace of each adapter has a separate cache', async (t) => {
-  await using store = await openStore(options);
-  const long = ['a', 'b'].map((end) => '/'.repeat(127) + end);
-  const namespaces = [...nestedNamespaces, ...long];
-  const keyvs = [undefined, ...namespaces].map((namespace) =>
-    keyvOn(store, bytesMax, { namespace, useKeyPrefix: false }),
-  );
-  const drivers = namespaces.map((namespace) => balsaDriver({ store, namespace, bytesMax }));
-  await Promise.all(keyvs.map((keyv, at) => keyv.set('k', at)));
-  await Promise.all(drivers.map((driver, at) => driver.setItem('k', `${at}`)));
+for (const major of [5, 6]) {
+  soak(
+    `with bytesMax, each namespace of Keyv ${major} and of unstorage has a separate cache`,
+    async (t) => {
+      await using store = await openStore(options);
+      const long = ['a', 'b'].map((end) => '/'.repeat(127) + end);
+      const namespaces = [...nestedNamespaces, ...long];
+      const open = await keyvOn(t, store, major);
+      const keyvs = [undefined, ...namespaces].map((namespace) =>
+        open({ namespace, useKeyPrefix: false }, { bytesMax }),
+      );
+      const drivers = namespaces.map((namespace) => balsaDriver({ store, namespace, bytesMax }));
+      await Promise.all(keyvs.map((keyv, at) => keyv.set('k', at)));
+      await Promise.all(drivers.map((driver, at) => driver.setItem('k', `${at}`)));
 
-  for (const [at, keyv] of keyvs.entries()) {
-    t.deepEqual(await listOf(keyv.iterator()), [['k', at]]);
-    await keyv.clear();
-  }
-  for (const [at, driver] of drivers.entries()) {
-    t.is(await driver.getItem('k'), `${at}`);
-    await driver.clear();
-  }
-});
+      for (const [at, keyv] of keyvs.entries()) {
+        t.deepEqual(await listOf(keyv.iterator()), [['k', at]]);
+        await keyv.clear();
+      }
+      for (const [at, driver] of drivers.entries()) {
+        t.is(await driver.getItem('k'), `${at}`);
+        await driver.clear();
+      }
+    },
+  );
+}
 
 soak(
-  "two Keyv instances that share an adapter with bytesMax each use their own namespace's cache",
+  "two Keyv 5 instances that share an adapter with bytesMax each use their own namespace's cache",
   async (t) => {
     await using store = await openStore(options);
+    const [Keyv, open] = [await keyvOf(t, 5), await keyvOn(t, store, 5)];
     const adapter = new KeyvStore(store, { bytesMax });
     const shared = ['a', 'b'].map((namespace) => new Keyv(adapter, { namespace }));
 
     for (const keyv of shared) await keyv.set('k', keyv.namespace);
 
     for (const namespace of ['a', 'b']) {
-      t.is(await keyvOn(store, bytesMax, { namespace }).get('k'), namespace);
+      t.is(await open({ namespace }, { bytesMax }).get('k'), namespace);
     }
   },
 );

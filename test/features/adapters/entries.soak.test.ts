@@ -110,13 +110,15 @@ const program = `
   import { createAdapter } from 'balsa/socket.io';
   import { rateLimit } from 'express-rate-limit';
   import session from 'express-session';
-  import { Keyv } from 'keyv';
+  import { Keyv, type KeyvStorageCapability } from 'keyv';
   import { Server } from 'socket.io';
 
   const store = openStore();
   rateLimit({ store: new RateLimitStore(store) });
   session({ store: new SessionStore(store, { ttlMs: 1 }), secret: 's' });
   new Keyv(new KeyvStore(store), { namespace: 'n' });
+  new Keyv({ store: new KeyvStore(store) });
+  new KeyvStore(store).capabilities satisfies KeyvStorageCapability;
   new Server({ adapter: createAdapter(store) });
   new Server().adapter(createAdapter(store, { onError: (error) => error.code }));
   // @ts-expect-error

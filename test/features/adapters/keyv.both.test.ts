@@ -1,8 +1,7 @@
 /** Tests `KeyvStore`, the adapter for Keyv, in cases that Keyv's own test suite does not cover. */
-import { Keyv } from 'keyv';
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import type { Store } from '../../../src/index.js';
 import { times } from '../../support/soak.js';
+import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
 import {
   checkExpiry,
   freezeWallClock,
@@ -11,16 +10,13 @@ import {
   nestedNamespaces,
   oddKeys,
   onEachStore,
+  soakOnEachStore,
 } from './stores.js';
 
-function keyvOn(store: Store, options: object = {}): Keyv {
-  return new Keyv(new KeyvStore(store), { throwOnErrors: true, ...options });
-}
-
-onEachStore(
+onEachKeyv(
   'clear() and iterator() cover only one namespace, also for a Keyv without a namespace',
-  async (t, store) => {
-    const all = [undefined, ...nestedNamespaces].map((namespace) => keyvOn(store, { namespace }));
+  async (t, { store, open }) => {
+    const all = [undefined, ...nestedNamespaces].map((namespace) => open({ namespace }));
     await Promise.all(all.map((keyv, at) => keyv.set('b:key', at)));
 
     for (const [at, keyv] of all.entries()) {
@@ -32,54 +28,67 @@ onEachStore(
   },
 );
 
-onEachStore('any string can be a key, and iterator() returns it unchanged', async (t, store) => {
-  const keyv = keyvOn(store, { useKeyPrefix: false });
-  const entries = oddKeys.map((key): [string, unknown] => [key, [key, Buffer.from([255])]]);
+onEachKeyv(
+  'any string can be a key, and iterator() returns it unchanged',
+  async (t, { store, major, open }) => {
+    const keyv = open({ useKeyPrefix: false });
+    // Keyv 6 does not pass an empty key to the adapter.
+    const keys = major === 6 ? oddKeys.filter(Boolean) : [...oddKeys];
+    const entries = keys.map((key): [string, unknown] => [key, [key, Buffer.from([255])]]);
 
-  for (const [key, value] of entries) await keyv.set(key, value);
+    for (const [key, value] of entries) await keyv.set(key, value);
 
-  const byKey = ([a], [b]): number => (a < b ? -1 : 1);
-  t.deepEqual((await listOf(keyv.iterator())).sort(byKey), entries.toSorted(byKey));
-  t.deepEqual(await keyv.get([...oddKeys, 'no']), [...new Map(entries).values(), undefined]);
-  t.deepEqual([await keyv.delete([...oddKeys]), await store.count()], [true, 0]);
-  t.deepEqual(await keyv.get([]), []);
-});
+    const byKey = ([a], [b]): number => (a < b ? -1 : 1);
+    t.deepEqual((await listOf(keyv.iterator())).sort(byKey), entries.toSorted(byKey));
+    t.deepEqual(await keyv.get([...keys, 'no']), [...new Map(entries).values(), undefined]);
+    t.deepEqual([await keyv.delete(keys), await store.count()], [allDeleted(major, keys), 0]);
+    t.deepEqual(await keyv.get([]), []);
+  },
+);
 
-onEachStore(
+onEachKeyv(
   'ttl is in milliseconds, and can be 0, negative, fractional or very large',
-  async (t, store) => {
+  async (t, { store, major, open }) => {
     const pass = freezeWallClock(t);
-    const keyv = keyvOn(store);
+    const keyv = open();
+    // A TTL of 0 means no expiry to Keyv 5, whereas Keyv 6 deletes the key.
+    const keepsZero = major === 5;
     const ttls = [-1, hourMs + 0.5, 2 ** 32, 1e300, Number.POSITIVE_INFINITY, 0];
     const has = () => keyv.has(ttls.map(String));
     await keyv.set('-1', 'old');
 
     for (const ttl of ttls) await keyv.set(String(ttl), 'v', ttl);
 
-    t.is(await store.count(), 5);
+    t.is(await store.count(), keepsZero ? 5 : 4);
     pass(hourMs);
-    t.deepEqual(await has(), [false, true, true, true, true, true]);
-    pass(1);
-    t.deepEqual(await has(), [false, false, true, true, true, true]);
+    t.deepEqual(await has(), [false, true, true, true, true, keepsZero]);
+    // Keyv 6 rounds the expiry time up, and keeps an entry until that millisecond has passed.
+    pass(major === 6 ? 2 : 1);
+    t.deepEqual(await has(), [false, false, true, true, true, keepsZero]);
+    // Keyv 6 drops an invalid TTL instead of passing it to the adapter.
+    const writer = major === 6 ? keyv.store : keyv;
     for (const ttl of [Number.NaN, '1h']) {
-      await t.throwsAsync(keyv.set('k', 'v', ttl), { code: 'RAFT_INVALID_OPTION' });
+      await t.throwsAsync(writer.set('k', 'v', ttl), { code: 'RAFT_INVALID_OPTION' });
     }
   },
 );
 
-onEachStore('the store deletes expired entries that are never read', async (t, store, kind) => {
-  const keyv = keyvOn(store);
+onEachKeyv(
+  'the store deletes expired entries that are never read',
+  async (t, { store, kind, open }) => {
+    const keyv = open();
 
-  await checkExpiry(t, { store, kind }, async (ttl) => {
-    await keyv.set('one', 'v', ttl - 0.5);
-    await keyv.setMany([{ key: 'many', value: 'v', ttl }]);
-  });
-});
+    await checkExpiry(t, { store, kind }, async (ttl) => {
+      await keyv.set('one', 'v', ttl - 0.5);
+      await keyv.setMany([{ key: 'many', value: 'v', ttl }]);
+    });
+  },
+);
 
-onEachStore(
+onEachKeyv(
   'setMany and deleteMany accept more keys than the store does in one call @slow',
-  async (t, store, kind) => {
-    const keyv = keyvOn(store);
+  async (t, { store, kind, major, open }) => {
+    const keyv = open();
     // On etcd each write is a separate request, which is slow on a busy machine.
     const length = kind === 'cluster' ? times(1_100, 70_000) : 200;
     const keys = Array.from({ length }, (_, at) => String(at));
@@ -92,14 +101,14 @@ onEachStore(
 
     t.true(results.length === length + 1 && results.every((result) => result === true));
     t.is((await keyv.get(keys)).join(), keys.join());
-    t.deepEqual([await keyv.delete(keys), await store.count()], [true, 0]);
+    t.deepEqual([await keyv.delete(keys), await store.count()], [allDeleted(major, keys), 0]);
   },
 );
 
-onEachStore(
+onEachKeyv(
   'store errors are emitted by Keyv, and disconnect() leaves the store open',
-  async (t, store) => {
-    const keyv = keyvOn(store, { throwOnErrors: false });
+  async (t, { store, open }) => {
+    const keyv = open({ throwOnErrors: false });
     const codes: string[] = [];
     keyv.on('error', ({ code }) => codes.push(code));
 
@@ -108,7 +117,7 @@ onEachStore(
 
     t.deepEqual(codes, ['RAFT_VALUE_TOO_LARGE']);
     t.is(await store.count(), 0);
-    t.throws(() => keyvOn(store, { namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
+    t.throws(() => open({ namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
   },
 );
 
@@ -136,10 +145,11 @@ onEachStore('the error for the option maxBytes suggests bytesMax', async (t, sto
   }
 });
 
-onEachStore(
-  'two Keyv instances that share one adapter keep their entries separate, but clear() is rejected',
+soakOnEachStore(
+  'two Keyv 5 instances that share one adapter keep their entries separate, but clear() is rejected',
   async (t, store) => {
     const refused = { code: 'RAFT_INVALID_OPTION' };
+    const [Keyv, separate] = [await keyvOf(t, 5), await keyvOn(t, store, 5)];
     const adapter = new KeyvStore(store).on('error', () => undefined);
     const open = (options: object) => new Keyv(adapter, { throwOnErrors: true, ...options });
     const pages = open({ namespace: 'drafts' });
@@ -148,7 +158,7 @@ onEachStore(
     await pages.set('home', 'page');
     // balsa 0.2.0 stored the first instance's entries under this key.
     await store.set('keyv/tokens/pages:old', await store.get('keyv/pages/pages:home'));
-    await keyvOn(store, { namespace: 'tokens' }).set('home', 'token');
+    await separate({ namespace: 'tokens' }).set('home', 'token');
 
     const tokens = open({ namespace: 'tokens' });
 
@@ -159,7 +169,7 @@ onEachStore(
     );
     await pages.set('old', 'new');
     t.deepEqual(
-      [await keyvOn(store, { namespace: 'pages' }).get('old'), await store.count()],
+      [await separate({ namespace: 'pages' }).get('old'), await store.count()],
       ['new', 3],
     );
     t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);

@@ -1,40 +1,24 @@
 /**
- * Tests the adapters with older and newer versions of their frameworks, which are installed from
+ * Tests the adapters with several versions of their frameworks. The older ones are installed from
  * test/projects/frameworks. Keyv 6 normally wraps older adapters in a compatibility layer, its
  * bridge adapter.
  */
 import { readFileSync, symlinkSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { Keyv as Keyv5 } from 'keyv';
+import { KeyvBridgeAdapter as Bridge, Keyv } from 'keyv';
 import { frameworkMajors } from '../../../src/features/adapters/framework-version.js';
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import type { Store } from '../../../src/index.js';
-import { addPackages, emptyProject, link, root, run, unpacked } from '../../package/project.js';
+import { addPackages, link, root, run, unpacked } from '../../package/project.js';
+import { keyvOf } from './keyv-versions.js';
 import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
 
-const loaded = new Map<number, typeof Keyv5>();
-let Bridge: new (store: KeyvStore, options?: object) => object;
 const refused = { code: 'RAFT_INVALID_OPTION' };
 
-async function keyvOf(t: ExecutionContext, major: number): Promise<typeof Keyv5> {
-  t.timeout(300_000);
-  if (loaded.size === 0) {
-    const cwd = emptyProject(t);
-    await addPackages(cwd, 'frameworks');
-    for (const one of [1, 3, 4, 6]) {
-      const exported = createRequire(join(cwd, 'app.js'))(`keyv-${one}`);
-      loaded.set(one, exported.Keyv ?? exported);
-      Bridge = exported.KeyvBridgeAdapter;
-    }
-  }
-  return loaded.get(major);
-}
-
 async function cachesOn(t: ExecutionContext, store: Store, major: number) {
-  const Keyv = major === 5 ? Keyv5 : await keyvOf(t, major);
-  return (options: object = {}): Keyv5 => new Keyv({ store: new KeyvStore(store), ...options });
+  const Version = await keyvOf(t, major);
+  return (options: object = {}): Keyv => new Version({ store: new KeyvStore(store), ...options });
 }
 
 onEachStore('with Keyv 1, 3 and 4, namespaces are kept separate', async (t, store) => {
@@ -68,7 +52,6 @@ onEachStore('with Keyv 6, clear() and iterator() cover only one namespace', asyn
 onEachStore(
   "Keyv 6's bridge adapter uses the same store keys as in balsa 0.3.0",
   async (t, store) => {
-    const Keyv = await keyvOf(t, 6);
     const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
     const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
     const adapter = new KeyvStore(store);
@@ -149,7 +132,7 @@ onEachStore(
   async (t, store) => {
     const adapter = new KeyvStore(store);
     t.true(adapter.capabilities.expires);
-    const keyv = new (await keyvOf(t, 6))(adapter);
+    const keyv = new Keyv(adapter);
     await keyv.set('past', 'v');
 
     const results = [
@@ -194,7 +177,6 @@ onEachStore(
 );
 
 onEachStore('a second Keyv 6 instance on the same adapter is rejected', async (t, store) => {
-  const Keyv = await keyvOf(t, 6);
   const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];
 
   for (const first of options) {
@@ -206,7 +188,7 @@ onEachStore('a second Keyv 6 instance on the same adapter is rejected', async (t
   }
 });
 
-/** Creates a project in which each alias, such as `keyv-6`, is installed under its real name. */
+/** Creates a project in which each alias, such as `keyv-5`, is installed under its real name. */
 async function projectWith(t: ExecutionContext, aliases: string[], files = {}): Promise<string> {
   t.timeout(300_000);
   const cwd = await unpacked(t, files);
@@ -247,9 +229,9 @@ test.serial(
 );
 
 test.serial(
-  'the adapter works with express-rate-limit 6 and 7, and KeyvStore type-checks against Keyv 6',
+  'the adapter works with express-rate-limit 6 and 7, and KeyvStore type-checks against Keyv 5',
   async (t) => {
-    const cwd = await projectWith(t, ['express-rate-limit-6', 'keyv-6'], {
+    const cwd = await projectWith(t, ['express-rate-limit-6', 'keyv-5'], {
       'app.js': `import { once } from 'node:events';
       import { openStore } from 'balsa';
       import { RateLimitStore } from 'balsa/express-rate-limit';
@@ -268,8 +250,8 @@ test.serial(
       await opened.close();`,
       'types.mts': `import { openStore } from 'balsa';
       import { KeyvStore } from 'balsa/keyv';
-      import { Keyv, type KeyvStorageCapability } from 'keyv';
-      export const native: KeyvStorageCapability = new KeyvStore(openStore()).capabilities;
+      import { Keyv, type KeyvStoreAdapter } from 'keyv';
+      export const adapter: KeyvStoreAdapter = new KeyvStore(openStore());
       new Keyv(new KeyvStore(openStore()), { namespace: 'n' });
       new Keyv({ store: new KeyvStore(openStore()) });`,
     });

@@ -1,0 +1,68 @@
+/**
+ * Runs a test with several major versions of Keyv. The newest is a devDependency. The older ones
+ * are installed from test/projects/frameworks, so only the soak run uses them.
+ */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { Keyv } from 'keyv';
+import { KeyvStore, type KeyvStoreOptions } from '../../../src/features/adapters/keyv.js';
+import type { Store } from '../../../src/index.js';
+import { addPackages, emptyProject } from '../../package/project.js';
+import { onEachStore, soakOnEachStore } from './stores.js';
+
+const loaded = new Map<number, typeof Keyv>([[6, Keyv]]);
+
+/** Returns the `Keyv` class of a major version. */
+export async function keyvOf(t: ExecutionContext, major: number): Promise<typeof Keyv> {
+  if (!loaded.has(major)) {
+    t.timeout(300_000);
+    const cwd = emptyProject(t);
+    await addPackages(cwd, 'frameworks');
+    for (const one of [1, 3, 4, 5]) {
+      const exported = createRequire(join(cwd, 'app.js'))(`keyv-${one}`);
+      loaded.set(one, exported.Keyv ?? exported);
+    }
+  }
+  return loaded.get(major);
+}
+
+/** Creates a Keyv on an adapter of its own. Its calls reject if the store fails. */
+export type OpenKeyv = (options?: object, adapterOptions?: KeyvStoreOptions) => Keyv;
+
+/** Returns a function that opens a major version of Keyv on `store`. */
+export async function keyvOn(t: ExecutionContext, store: Store, major: number): Promise<OpenKeyv> {
+  const Version = await keyvOf(t, major);
+  // Keyv 6 has no such option: it rejects unless it has an `error` listener.
+  const strict = major === 5 ? { throwOnErrors: true } : {};
+  return (options, adapterOptions) =>
+    new Version(new KeyvStore(store, adapterOptions), { ...strict, ...options });
+}
+
+interface KeyvCase {
+  readonly store: Store;
+  readonly kind: string;
+  readonly major: 5 | 6;
+  readonly open: OpenKeyv;
+}
+
+/** Registers the test for Keyv 5 and 6 on each kind of store. `onNewest` registers Keyv 6's. */
+export function onEachKeyv(
+  title: string,
+  run: (t: ExecutionContext, given: KeyvCase) => Promise<void>,
+  onNewest: typeof soakOnEachStore = onEachStore,
+): void {
+  for (const major of [5, 6] as const) {
+    (major === 6 ? onNewest : soakOnEachStore)(
+      `Keyv ${major}: ${title}`,
+      async (t, store, kind) => {
+        await run(t, { store, kind, major, open: await keyvOn(t, store, major) });
+      },
+    );
+  }
+}
+
+/** What deleting a list of existing keys resolves to. Keyv 6 gives one result per key. */
+export function allDeleted(major: number, keys: readonly string[]): true | true[] {
+  return major === 6 ? keys.map(() => true) : true;
+}
