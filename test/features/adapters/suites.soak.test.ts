@@ -2,8 +2,11 @@
  * Tests the installed package with the official test suites of Keyv and abstract-level.
  *
  * The suites are installed from test/projects/suites instead of being devDependencies, because
- * Keyv's suite depends on a native database with an install script, which it does not use.
+ * Keyv's suite depends on a native database with an install script, which it does not use. That
+ * suite supports only Keyv 5.
  */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
 import { addPackages, installed, run } from '../../package/project.js';
@@ -50,12 +53,14 @@ async function runSuites(t: ExecutionContext, store: object): Promise<void> {
   t.timeout(600_000);
   const cwd = await installed(t, { ...files, 'store.json': JSON.stringify(store) });
   await addPackages(cwd, 'suites');
-  const vitest = 'node_modules/vitest/vitest.mjs run --reporter=json --testTimeout=60000';
+  const vitest = 'node_modules/vitest/vitest.mjs run --reporter=json --outputFile=keyv.json';
+  const limits = ['--testTimeout=60000', '--hookTimeout=60000'];
 
-  const keyv = await run(cwd, process.execPath, ...vitest.split(' '), '--hookTimeout=60000');
+  await run(cwd, process.execPath, ...vitest.split(' '), ...limits);
   const level = await run(cwd, process.execPath, 'level.cjs');
 
-  t.like(JSON.parse(keyv.stdout), { numTotalTests: 84, numPassedTests: 84 });
+  const keyv = JSON.parse(readFileSync(join(cwd, 'keyv.json'), 'utf8'));
+  t.like(keyv, { numTotalTests: 84, numPassedTests: 84 });
   t.deepEqual(level.stdout.match(/^not ok.*|.*# (?:skip|todo).*/gim), null);
   t.regex(level.stdout, /^# tests \d{4}\n# pass +\d{4}\n\n# ok$/m);
   t.log(level.stdout.match(/^# pass .*/m)?.[0]);
