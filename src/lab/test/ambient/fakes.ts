@@ -67,7 +67,11 @@ export const timerFunctions: readonly ProxyTarget[] = [
     wait: (_, [delayMs, options]) => realScheduler.wait(delayMs as number, options as WaitOptions),
     yield: () => realScheduler.yield(),
   }),
-  ...targetsOf(AbortSignal, preferReal(AbortSignal, { timeout: timeoutSignal })),
+  // Sinon replaces the whole class, so look it up each time.
+  ...targetsOf(AbortSignal, preferReal(AbortSignal, { timeout: timeoutSignal })).map((place) => ({
+    ...place,
+    owner: () => globalThis.AbortSignal,
+  })),
   ...processes.flatMap((owner) =>
     targetsOf(owner, {
       nextTick: (_, [callback, ...args]) => nextTick(checked(callback), ...args),
