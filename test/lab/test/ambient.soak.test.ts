@@ -73,6 +73,16 @@ const files: ProjectFiles = {
       legacy: () => (jest.useFakeTimers({ legacyFakeTimers: true }), jest.useRealTimers),
     };
     ${suite}${keptFake}`,
+  'faked-first.js': `import assert from 'node:assert'; import sinon from '@sinonjs/fake-timers';
+    const clock = sinon.install({ toNotFake: ['nextTick'] });
+    const { simulated } = await import('./cases.mjs');
+    const isAborted = async () => {
+      const signal = AbortSignal.timeout(100);
+      await new Promise((resolve) => setTimeout(resolve, 200));
+      return signal.aborted;
+    };
+    const whileFaked = await simulated(isAborted).finally(clock.uninstall);
+    assert.deepEqual([whileFaked, await simulated(isAborted)], [true, true]);`,
   'copies.js': `${imports} import second from './cases.cjs';
     const before = balsa.globals();
     const work = () => new Promise((resolve) => setTimeout(() => resolve(performance.now()), 1e6));
@@ -94,6 +104,7 @@ test('simulated code uses virtual time under the fake timers of Sinon, Vitest an
   t.timeout(600_000);
   const cwd = await project(t);
 
+  await t.notThrowsAsync(run(cwd, 'node', 'faked-first.js'));
   await t.notThrowsAsync(run(cwd, 'node', 'sinon.js'));
   await t.notThrowsAsync(run(cwd, 'npx', 'vitest', 'run', 'vitest.test.js'));
   await t.notThrowsAsync(run(cwd, 'npx', 'jest', '--testRegex', 'jest.test.cjs'));

@@ -29,6 +29,8 @@ interface WaitOptions {
 
 let timerClasses: Classes | undefined;
 const nextTick = unfaked(mainProcess, 'nextTick');
+/** Sinon replaces the global class with one that has the same prototype. */
+const RealAbortSignal = AbortSignal.prototype.constructor;
 
 const withCallbacks: Record<string, ProxyTarget['call']> = {
   setTimeout: (_, args) => newTimeout(args, { repeats: false }),
@@ -67,11 +69,9 @@ export const timerFunctions: readonly ProxyTarget[] = [
     wait: (_, [delayMs, options]) => realScheduler.wait(delayMs as number, options as WaitOptions),
     yield: () => realScheduler.yield(),
   }),
-  // Sinon replaces the whole class, so look it up each time.
-  ...targetsOf(AbortSignal, preferReal(AbortSignal, { timeout: timeoutSignal })).map((place) => ({
-    ...place,
-    owner: () => globalThis.AbortSignal,
-  })),
+  ...targetsOf(RealAbortSignal, preferReal(RealAbortSignal, { timeout: timeoutSignal })).map(
+    (place) => ({ ...place, owner: () => globalThis.AbortSignal }),
+  ),
   ...processes.flatMap((owner) =>
     targetsOf(owner, {
       nextTick: (_, [callback, ...args]) => nextTick(checked(callback), ...args),
