@@ -93,6 +93,15 @@ test("a thread without preloads keeps the process's permission flags and export 
   t.false('NODE_OPTIONS' in Object(env));
 });
 
+test('a thread without preloads keeps the flags that decide which modules it can load', (t) => {
+  const flags = ['--experimental-import-text', '--no-require-module', '--allow-ffi'];
+  const execArgv = [...flags, '--experimental-package-map=map.json', '-r', 'apm'];
+
+  const { execArgv: kept } = new Preloads(execArgv, '').only([]);
+
+  t.deepEqual(kept, [...flags, '--experimental-package-map', 'map.json']);
+});
+
 test("a preload counts as a loader only if it belongs to a known loader package, and Yarn's .pnp.cjs is kept for every thread", (t) => {
   const loaders = ['ts-node/register', '/app/node_modules/tsx/dist/cjs/index.cjs', '/app/.pnp.cjs'];
   const others = ['tsx-metrics', '/app/node_modules/tsx/dist/preflight.cjs', '/tsx/register.js'];

@@ -136,6 +136,7 @@ export type LockedProject =
   | 'managers'
   | 'next'
   | 'nitro'
+  | 'old-tsx'
   | 'orms'
   | 'runners'
   | 'suites'

@@ -9,7 +9,7 @@
  * ones.
  */
 import { existsSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname, isAbsolute, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { WorkerOptions } from 'node:worker_threads';
 
@@ -38,15 +38,15 @@ const preloadFlags: Readonly<Record<string, Preload['flag']>> = {
  * process-wide flag, and such flags apply to every thread anyway.
  */
 const keptSwitches = [
-  /^--(experimental-)?permission$/,
-  /^--allow-(addons|child-process|inspector|net|wasi|worker)$/,
+  /^--(permission|allow-(?!fs-(read|write)$).+)$/,
   /^--(no-)?(addons|deprecation|warnings|enable-source-maps|frozen-intrinsics|strip-types)$/,
-  /^--(no-)?experimental-(detect-module|require-module|sqlite|(strip|transform)-types)$/,
-  /^--experimental-(import-meta-resolve|vm-modules|wasm-modules)$/,
+  /^--(no-)?(global-search-paths|require-module)$/,
+  /^--(no-)?experimental-(detect-module|ffi|require-module|sqlite|strip-types)$/,
+  /^--experimental-(import-(meta-resolve|text)|(addon|vm)-modules|stream-iter|vfs)$/,
   /^--(preserve-symlinks|(throw|trace)-deprecation|trace-warnings)$/,
 ];
 const keptSettings =
-  /^(-C|--(conditions|allow-fs-(read|write)|disable-warning|experimental-default-type))$/;
+  /^(-C|--(conditions|allow-fs-(read|write)|disable-warning|experimental-package-map))$/;
 
 /**
  * The initial working directory, against which relative preloads are resolved. The application may
@@ -98,7 +98,7 @@ export class Preloads {
   /** Returns the `Worker` options for a thread that runs only the `wanted` preloads. */
   only(wanted: readonly Preload[]): Inheritance {
     if (this.all.length === 0) return {};
-    const preloads = this.all.filter((one) => wanted.includes(one));
+    const preloads = this.all.filter((one) => wanted.includes(one)).map(forThread);
     const { NODE_OPTIONS: _, ...env } = process.env;
     const hasTsx = wanted.some(({ specifier }) => isPartOf('tsx', specifier));
     const tsconfig = hasTsx ? firstTsconfig(env['TSX_TSCONFIG_PATH']) : undefined;
@@ -161,5 +161,28 @@ function firstTsconfig(given: string | undefined): string | undefined {
     const path = resolve(directory, 'tsconfig.json');
     if (existsSync(path)) return path;
     if (dirname(directory) === directory) return undefined;
+  }
+}
+
+/**
+ * Adapts a preload for a worker thread. tsx does not set itself up reliably outside the main
+ * thread, so it is replaced with a module that calls its `register` functions.
+ */
+function forThread(preload: Preload): Preload {
+  const { flag, specifier } = preload;
+  if (flag !== '--import' || !isPartOf('tsx', specifier)) return preload;
+  try {
+    const isFile = specifier.startsWith('file:') || isAbsolute(specifier);
+    // Bundlers warn about a static import of `createRequire`, because they cannot follow it.
+    const { createRequire } = process.getBuiltinModule('node:module');
+    const root = createRequire(isFile ? specifier : `${firstDirectory}/`).resolve('tsx/esm/api');
+    const [esm, cjs] = ['index.mjs', '../../cjs/api/index.mjs'].map((path) =>
+      JSON.stringify(new URL(path, pathToFileURL(root))),
+    );
+    const source = `(await import(${cjs})).register(); (await import(${esm})).register();`;
+    return { flag, specifier: `data:text/javascript,${encodeURIComponent(source)}` };
+  } catch {
+    // This version of tsx does not have that API.
+    return preload;
   }
 }
