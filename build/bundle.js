@@ -12,8 +12,6 @@ export const common = {
   bundle: true,
   platform: 'node',
   target: 'node26',
-  // The bundlers and test runners of users parse this code, and many don't know `using` yet.
-  supported: { using: false },
   format: 'esm',
   logLevel: 'warning',
 };

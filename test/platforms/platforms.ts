@@ -12,8 +12,6 @@ export interface Platform extends Plan {
   readonly env?: Readonly<Record<string, string>>;
   /** Where the project has to be. Default: anywhere. */
   readonly home?: string;
-  /** Whether the runtime cannot parse `using`, which the tour has and the package does not. */
-  readonly lacksUsing?: boolean;
 }
 
 /** Prepares a platform in `folder`, which is empty and is deleted when `t` ends. */
@@ -71,7 +69,7 @@ export const platforms: Readonly<Record<string, Prepare>> = {
     // On drive Z:, a program would find the /proc of Linux.
     const home = join(env.WINEPREFIX, 'drive_c');
     const runtime = `Node.js ${wineVersion} on win32`;
-    return { runtime, command: ['wine', node], env, home, lacksUsing: true };
+    return { runtime, command: ['wine', node], env, home };
   },
 
   async arm64(folder) {

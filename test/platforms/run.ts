@@ -12,7 +12,6 @@ import { once } from 'node:events';
 import { cpSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildSync } from 'esbuild';
 import { installed } from '../package/project.js';
 import { directoryOf, type Lifetime } from '../support/directory.js';
 import { platforms } from './platforms.js';
@@ -34,15 +33,10 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
 const folder = directoryOf(t);
-const { command, env, home = folder, lacksUsing, ...plan } = await platforms[name](folder, t);
+const { command, env, home = folder, ...plan } = await platforms[name](folder, t);
 const cwd = join(home, 'my app');
 renameSync(await installed(t), cwd);
-const fixtures = fileURLToPath(new URL('fixtures', import.meta.url));
-if (lacksUsing) {
-  buildSync({ entryPoints: [join(fixtures, '*.js')], outdir: cwd, supported: { using: false } });
-} else {
-  cpSync(fixtures, cwd, { recursive: true });
-}
+cpSync(fileURLToPath(new URL('fixtures', import.meta.url)), cwd, { recursive: true });
 writeFileSync(join(cwd, 'plan.json'), JSON.stringify(plan));
 
 // Under Wine, Node.js cannot write into a pipe of Unix.
