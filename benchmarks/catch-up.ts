@@ -31,8 +31,9 @@ export const catchUp: Benchmark = benchmark({
   method:
     'This benchmark crashes a follower, makes many writes while it is down, and restarts it ' +
     'under a steady write load. `caught up after` is the time until the follower has applied ' +
-    'all committed entries. `via` shows whether it received log entries or a snapshot. The ' +
-    'latency columns describe the writes before, during and after the catch-up.',
+    'all entries that were committed a round trip earlier. `via` shows whether it received ' +
+    'log entries or a snapshot. The latency columns describe the writes before, during and ' +
+    'after the catch-up.',
   options: {
     nodes: settings.faultTolerantNodes,
     writes: setting(
@@ -84,7 +85,7 @@ export const catchUp: Benchmark = benchmark({
     const elapsed = stopwatch();
     await cluster.restart(away);
     const startedMs = elapsed().ms;
-    await waitUntilCaughtUp(cluster, away, signal);
+    await waitUntilCaughtUp(cluster, away, network.roundTripMs(leaderStatus.id, away), signal);
     const caughtUpMs = elapsed().ms;
     load.begin('after');
     await pass();
@@ -123,17 +124,23 @@ export const catchUp: Benchmark = benchmark({
 const pollIntervalMs = 5;
 
 /**
- * Resolves once `node` has caught up, which means that it has applied the highest commit index seen
- * on any node at the previous poll.
+ * Resolves once `node` has caught up, which means that it has applied the highest commit index that
+ * any node had more than `lagMs` ago. Under load, a follower is always behind by the network's delay.
  */
 async function waitUntilCaughtUp(
   cluster: Cluster,
   node: NodeId,
+  lagMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  let committed = Number.POSITIVE_INFINITY;
-  while (statusOf(cluster, node).lastApplied < committed) {
-    committed = Math.max(...cluster.status().nodes.map(({ commitIndex }) => commitIndex));
+  const elapsed = stopwatch();
+  const polls: { readonly atMs: number; readonly committed: number }[] = [];
+  for (;;) {
+    const atMs = elapsed().ms;
+    const earlier = polls.findLast((poll) => poll.atMs < atMs - lagMs);
+    if (earlier && statusOf(cluster, node).lastApplied >= earlier.committed) return;
+    const committed = Math.max(...cluster.status().nodes.map(({ commitIndex }) => commitIndex));
+    polls.push({ atMs, committed });
     await pause(pollIntervalMs, signal);
   }
 }

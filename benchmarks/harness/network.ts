@@ -6,9 +6,10 @@ import { count } from '../../src/base/format/figures.js';
 import { optionError } from '../../src/base/options/options.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import type { ClusterOptions } from '../../src/cluster/public-options.js';
+import type { NodeId } from '../../src/raft/index.js';
 import { writeCostMs } from '../cluster/backlog.js';
 import { clusterOptionsOf } from '../cluster/cluster-options.js';
-import { linksOf } from '../cluster/links.js';
+import { delaysOf, linksOf } from '../cluster/links.js';
 import { checkNetworks } from '../cluster/network-checks.js';
 import { networkNames, type Point, pointOf, pointSettings } from '../cluster/point.js';
 import { checkRaftFlags } from '../cluster/raft-checks.js';
@@ -46,6 +47,11 @@ export class Network {
     const isPlain = names.every((name) => flags[name] === undefined);
     this.clusterOptions = isPlain ? { size: nodes } : clusterOptionsOf(point);
     this.#point = point;
+  }
+
+  /** The longest round trip between two nodes, if no message is lost or waits for bandwidth. */
+  roundTripMs(one: NodeId, other: NodeId): number {
+    return 2 * (delaysOf(this.#point)(one, other) + (this.#point.jitterMs ?? 0));
   }
 
   /** Slows down the cluster's links. Without network flags, this does nothing. */

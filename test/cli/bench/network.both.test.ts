@@ -11,7 +11,8 @@ const benchmarks: Record<string, (report) => number> = {
   'failover --kills 1 --rate 100': (report) => report.spread.min,
   'reelection --nodes 3 --failed 1 --trials 1 --fault crash': (report) => report.cases[0].ms[0],
   'downtime --trials 1 --rate 100': (report) => report.cases[2].spread.min,
-  'catch-up --writes 100 --keys 10 --rate 100 --seconds 0.5': (report) =>
+  // At this rate, the follower never has the very latest commit.
+  'catch-up --writes 100 --keys 10 --rate 1000 --seconds 0.5': (report) =>
     report.stages.before.latencyMicros.p50 / 1_000,
   'replace --keys 10 --rate 100 --seconds 0.5': (report) =>
     report.stages.during.latencyMicros.p50 / 1_000,
