@@ -39,7 +39,7 @@ async function doubleClick(button: Locator, rendered: () => Promise<unknown>): P
 
 async function goToStart(page: Page): Promise<void> {
   // A page that has just opened has no past yet, so the key would not move the slider.
-  await page.waitForFunction('scrub.valueAsNumber > Number(scrub.min)');
+  await page.waitForFunction(() => scrub.valueAsNumber > Number(scrub.min));
   await page.getByRole('slider', { name: 'Timeline' }).press('Home');
   await page.locator('body.past').waitFor();
 }

@@ -44,13 +44,13 @@ async function outOfSight(page: Page, parts: Readonly<Record<string, Locator>>):
   return names;
 }
 
-/** Counts the pixels in the cluster diagram that have the color of a cut link. */
-const cutPixels = `(() => {
+/** Runs in the page. Checks that the cluster diagram does, or does not, show a cut link. */
+function showsCutLink(isExpected: boolean): boolean {
   const canvas = document.querySelector('#ring canvas');
   const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
   const isRed = (_, at) => at % 4 === 0 && data[at] > 190 && data[at + 1] < 90;
-  return data.filter(isRed).length;
-})()`;
+  return data.some(isRed) === isExpected;
+}
 
 for (const { words, heights } of [
   // A browser's toolbars leave 650 pixels of a screen that is 768 pixels high.
@@ -139,7 +139,7 @@ withBrowser(
   'dragging a line across links cuts them, and the page shows the cut until they heal',
   async (t) => {
     const { cluster, page } = await openLive(t, open);
-    t.is(await page.evaluate(cutPixels), 0);
+    t.true(await page.evaluate(showsCutLink, false));
 
     // Just below n1, at the top of the ring, from the left to the right.
     const ring = await page.locator('#ring').boundingBox();
@@ -156,13 +156,13 @@ withBrowser(
       .waitFor();
 
     t.is(cluster.faults.length, 4);
-    await page.waitForFunction(`${cutPixels} > 0`);
+    await page.waitForFunction(showsCutLink, true);
     await press(page, 'Heal all');
     await page
       .getByRole('button', { name: /^Heal: / })
       .first()
       .waitFor({ state: 'detached' });
-    await page.waitForFunction(`${cutPixels} === 0`);
+    await page.waitForFunction(showsCutLink, false);
     t.is(cluster.faults.length, 0);
   },
 );
