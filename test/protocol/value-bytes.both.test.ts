@@ -50,6 +50,7 @@ test('each kind of value is encoded to the recorded bytes, and decoded back from
   }
 });
 
+// Keep msgpackr at 2.1.3. Version 2.1.6 encodes dates after 2106 differently from those releases.
 soak(
   'plain data is encoded to the same bytes as with the msgpackr library, which early releases used',
   async (t) => {
