@@ -27,7 +27,7 @@ export async function keyvOf(t: ExecutionContext, major: number): Promise<typeof
   return loaded.get(major);
 }
 
-/** Creates a Keyv on an adapter of its own. Its calls reject if the store fails. */
+/** Creates a Keyv instance with a new `KeyvStore`. Its calls reject if the store fails. */
 export type OpenKeyv = (options?: object, adapterOptions?: KeyvStoreOptions) => Keyv;
 
 /** Returns a function that opens a major version of Keyv on `store`. */
