@@ -94,12 +94,21 @@ test("a thread without preloads keeps the process's permission flags and export 
 });
 
 test('a thread without preloads keeps the flags that decide which modules it can load', (t) => {
-  const flags = ['--experimental-import-text', '--no-require-module', '--allow-ffi'];
+  const flags = [
+    ...['--experimental-import-text', '--experimental-strip-private-modules'],
+    ...['--no-require-module', '--allow-ffi'],
+  ];
   const execArgv = [...flags, '--experimental-package-map=map.json', '-r', 'apm'];
 
   const { execArgv: kept } = new Preloads(execArgv, '').only([]);
 
   t.deepEqual(kept, [...flags, '--experimental-package-map', 'map.json']);
+});
+
+test("a thread without preloads is not given V8's --allow-… flags, which a Worker rejects", (t) => {
+  const execArgv = ['--allow-natives-syntax', '--allow-unsafe-function-constructor', '-r', 'apm'];
+
+  t.deepEqual(new Preloads(execArgv, '').only([]).execArgv, []);
 });
 
 test("a preload counts as a loader only if it belongs to a known loader package, and Yarn's .pnp.cjs is kept for every thread", (t) => {

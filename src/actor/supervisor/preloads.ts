@@ -38,11 +38,13 @@ const preloadFlags: Readonly<Record<string, Preload['flag']>> = {
  * process-wide flag, and such flags apply to every thread anyway.
  */
 const keptSwitches = [
-  /^--(permission|allow-(?!fs-(read|write)$).+)$/,
+  /^--permission(-audit)?$/,
+  /^--allow-(addons|child-process|ffi|fs-vfs|inspector|net|openssl-store|wasi|worker)$/,
   /^--(no-)?(addons|deprecation|warnings|enable-source-maps|frozen-intrinsics|strip-types)$/,
   /^--(no-)?(global-search-paths|require-module)$/,
   /^--(no-)?experimental-(detect-module|ffi|require-module|sqlite|strip-types)$/,
   /^--experimental-(import-(meta-resolve|text)|(addon|vm)-modules|stream-iter|vfs)$/,
+  /^--experimental-strip-private-modules$/,
   /^--(preserve-symlinks|(throw|trace)-deprecation|trace-warnings)$/,
 ];
 const keptSettings =
