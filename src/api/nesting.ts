@@ -23,7 +23,7 @@ import { tracesComputedNames } from '../base/runtime/engine.js';
 import { inMicrotask } from '../base/runtime/promises.js';
 import type { Activity, WriteGate } from './activity.js';
 
-/** A uniquely named async function that runs one callback at a time. */
+/** A uniquely named async function that runs the callbacks of one activity at a time. */
 export interface Runner {
   readonly name: string;
   readonly call: <Given, T>(code: (given: Given) => Promise<T> | T, given: Given) => Promise<T>;
@@ -48,8 +48,6 @@ interface ThreadState {
   readonly loadKeys: WeakMap<object, Map<string, number>>;
   /** The number of transaction callbacks that are running. */
   transactions: number;
-  /** The number of `withLock` callbacks that are running. */
-  locks: number;
 }
 
 /** The store, the queue and the cache are bundled separately, so each has a copy of this module. */
@@ -69,22 +67,21 @@ function newThreadState(): ThreadState {
     loads: 0,
     loadKeys: new WeakMap(),
     transactions: 0,
-    locks: 0,
   };
   Reflect.defineProperty(globalThis, stateKey, { value });
   return value;
 }
 
 /**
- * Returns the running callbacks that made the current call or await it, innermost first. A
- * framework adapter's call hides the callbacks around it.
+ * Returns the running callbacks that made the current call or await it, innermost first. The list
+ * ends at a framework adapter's call, which hides the callbacks around it.
  */
 export function enclosing(): Activity[] {
   const found: Activity[] = [];
   for (const name of functionNames()) {
     const activity = thread.runners.get(name)?.deref()?.activity;
-    if (activity?.kind === 'adapter') break;
     if (activity) found.push(activity);
+    if (activity?.kind === 'adapter') break;
   }
   return found;
 }
@@ -184,7 +181,8 @@ export class Nesting {
 
 const sparesMax = 1_024;
 
-function runnerFor(activity: Activity): Runner {
+/** Returns a runner under which `enclosing` finds `activity`. */
+export function runnerFor(activity: Activity): Runner {
   const runner = thread.spare.pop() ?? newRunner();
   runner.activity = activity;
   return runner;

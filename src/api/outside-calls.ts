@@ -154,12 +154,10 @@ export class OutsideCalls implements WriteGate {
     });
     this.#refill(0);
     locks.running += 1;
-    thread.locks += 1;
     try {
       return await runAs({ kind: 'lock', client: this.#parts.client, id, lock }, code, undefined);
     } finally {
       listener[Symbol.dispose]();
-      thread.locks -= 1;
       locks.running -= 1;
       locks.lost -= lost;
     }
@@ -251,8 +249,10 @@ export class OutsideCalls implements WriteGate {
   }
 
   #join(names: readonly string[]): void {
-    const run = this.#runIn(this.#trace());
+    const activities = this.#trace();
+    const run = this.#runIn(activities);
     if (run === undefined) {
+      if (activities.at(-1)?.kind === 'adapter') return;
       for (const name of names) this.#reader?.joined.presume(name);
       return;
     }

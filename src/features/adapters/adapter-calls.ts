@@ -8,25 +8,24 @@
  * leave a stale entry. And if an adapter read a key and then wrote it, the transaction would
  * conflict with that write on every run.
  */
-import type { Activity } from '../../api/activity.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
-import { runAs, thread } from '../../api/nesting.js';
+import { type Runner, runnerFor } from '../../api/nesting.js';
 
-const adapterCall: Activity = { kind: 'adapter' };
-
-const mayBeEnclosed = (): boolean => thread.transactions + thread.locks > 0;
+/**
+ * Every adapter call runs under this runner, even if no callback is running yet, because one that
+ * starts later can still await the call.
+ */
+const runner: Runner = runnerFor({ kind: 'adapter' });
 
 export class AdapterCalls extends CallLimit {
   override run<T>(work: (call: Call) => Promise<T>, options?: CallLimitOptions): Promise<T> {
-    if (!mayBeEnclosed()) return super.run(work, options);
-    return super.run((call) => runAs(adapterCall, work, call), options);
+    return super.run((call) => runner.call(work, call), options);
   }
 
   override steps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
     // With a timeout, each step already goes through `run`.
-    const needsRun = mayBeEnclosed() && this.timeoutMs === undefined;
-    return needsRun ? this.#runSteps(items) : super.steps(items);
+    return this.timeoutMs === undefined ? this.#runSteps(items) : super.steps(items);
   }
 
   async *#runSteps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {

@@ -60,23 +60,37 @@ const counters: Record<string, (store: Store) => Counter> = {
   },
 };
 
+/** A read on the store itself joins the transaction, but must not take the adapter's read along. */
+const reads: Record<string, (store: Store, counter: Counter) => ReturnType<Counter['read']>> = {
+  'a read': (_, counter) => counter.read(),
+  async 'a read after store.get()'(store, counter) {
+    await store.get('settings');
+    return await counter.read();
+  },
+  async 'a read beside store.get()'(store, counter) {
+    return (await Promise.all([store.get('settings'), counter.read()]))[1];
+  },
+};
+
 for (const [name, open] of Object.entries(counters)) {
-  test(`a read and a write through ${name} inside a transaction are applied once`, async (t) => {
-    await using store = await openStore({ threads: 0 });
-    const counter = open(store);
-    await counter.write(1);
-    let runs = 0;
+  for (const [how, read] of Object.entries(reads)) {
+    test(`${how} and a write through ${name} inside a transaction are applied once`, async (t) => {
+      await using store = await openStore({ threads: 0 });
+      const counter = open(store);
+      await counter.write(1);
+      let runs = 0;
 
-    await store.transaction(async (tx) => {
-      runs += 1;
-      if (runs > 1) throw new Error('The transaction ran again.');
-      tx.set('order', 'paid');
-      await counter.write(Number(await counter.read()) + 1);
+      await store.transaction(async (tx) => {
+        runs += 1;
+        if (runs > 1) throw new Error('The transaction ran again.');
+        tx.set('order', 'paid');
+        await counter.write(Number(await read(store, counter)) + 1);
+      });
+
+      t.is(Number(await counter.read()), 2);
+      t.is(await store.get('order'), 'paid');
     });
-
-    t.is(Number(await counter.read()), 2);
-    t.is(await store.get('order'), 'paid');
-  });
+  }
 
   test(`a write through ${name} inside withLock is applied after the lock is lost`, async (t) => {
     await using store = await openStore({ threads: 0 });
@@ -101,6 +115,42 @@ test('a session store’s touch(), which uses its own transaction, works inside 
   await store.transaction(async () => await sessions.touch('id', { cookie: { expires } }));
 
   t.deepEqual(new Date((await sessions.get('id')).cookie.expires), expires);
+});
+
+// These tests are serial, so that no other transaction is running when the adapter's call starts.
+test.serial('a transaction can await an adapter write that started earlier', async (t) => {
+  await using store = await openStore({ threads: 0 });
+  const driver = balsaDriver({ store });
+  await driver.setItem('a', '1');
+
+  const removal = driver.removeItem('a');
+  await store.transaction(async (tx) => {
+    tx.set('order', 'paid');
+    await removal;
+  });
+
+  t.false(await driver.hasItem('a'));
+  t.is(await store.get('order'), 'paid');
+});
+
+test.serial('a Keyv iterator that started earlier does not join a transaction', async (t) => {
+  await using store = await openStore({ threads: 0 });
+  const keyv = new Keyv(new KeyvStore(store));
+  await Promise.all(Array.from({ length: 3_000 }, (_, index) => keyv.set(`${index}`, index)));
+  const entries = keyv.iterator();
+  await entries.next();
+  let runs = 0;
+
+  await store.transaction(async (tx) => {
+    runs += 1;
+    tx.set('order', 'paid');
+    let last = 'none';
+    for await (const [key] of entries) last = key;
+    await keyv.delete(last);
+  });
+
+  t.is(runs, 1);
+  t.is(await keyv.get('999'), undefined);
 });
 
 for (const bytesMax of [undefined, 2 ** 20]) {
