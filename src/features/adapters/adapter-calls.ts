@@ -16,11 +16,11 @@ import { type Runner, runnerFor } from '../../api/nesting.js';
  * Every adapter call runs under this runner, even if no callback is running yet, because one that
  * starts later can still await the call.
  */
-const runner: Runner = runnerFor({ kind: 'adapter' });
+export const adapterRunner: Runner = runnerFor({ kind: 'adapter' });
 
 export class AdapterCalls extends CallLimit {
   override run<T>(work: (call: Call) => Promise<T>, options?: CallLimitOptions): Promise<T> {
-    return super.run((call) => runner.call(work, call), options);
+    return super.run((call) => adapterRunner.call(work, call), options);
   }
 
   override steps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {

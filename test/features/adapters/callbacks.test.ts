@@ -117,6 +117,24 @@ test('a session store’s touch(), which uses its own transaction, works inside 
   t.deepEqual(new Date((await sessions.get('id')).cookie.expires), expires);
 });
 
+test.serial(
+  'a rate limiter counts a first request once if a transaction reads meanwhile',
+  async (t) => {
+    await using store = await openStore({ threads: 0 });
+    const counter = counters['a rate limiter'](store);
+    t.is(await counter.read(), undefined);
+
+    await store.transaction(async (tx) => {
+      tx.set('order', 'paid');
+      const counting = counter.write(1);
+      for (let index = 0; index < 20; index += 1) await store.get(`setting/${index}`);
+      await counting;
+    });
+
+    t.is(await counter.read(), 1);
+  },
+);
+
 // These tests are serial, so that no other transaction is running when the adapter's call starts.
 test.serial('a transaction can await an adapter write that started earlier', async (t) => {
   await using store = await openStore({ threads: 0 });
