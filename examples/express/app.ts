@@ -11,6 +11,7 @@
  *
  * `PORT`, `DATA_DIR` and `RATE_LIMIT` in the environment replace the defaults.
  */
+import { Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openStore } from 'balsa';
 import { RateLimitStore } from 'balsa/express-rate-limit';
@@ -118,7 +119,10 @@ function stop(): void {
   isStopping = true;
   // The worker starts no more jobs. After 20 s it aborts the running ones, and others take them.
   const jobsEnded = worker.close({ signal: AbortSignal.timeout(20_000) });
-  server.close(async () => {
+  // `server.close()` would drop a new connection whose request has not arrived yet. The method of
+  // its base class only stops listening, so give such clients a moment before closing the idle ones.
+  setTimeout(() => server.closeIdleConnections(), 3_000);
+  Server.prototype.close.call(server, async () => {
     await jobsEnded;
     await store.close();
     // The channel to PM2 or to the primary would keep the process alive.

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { Agent, get, type IncomingMessage } from 'node:http';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
@@ -89,7 +90,10 @@ async function checkReloads(
   };
 
   const visitors = Promise.all([false, false, false, false, true, true].map(browse)).finally(end);
-  const [sessions] = await Promise.all([visitors, reloadTwice().finally(end)]);
+  const reloads = reloadTwice().finally(end);
+  // Let a reload finish even after a failure. `pm2 reload` never exits if its daemon is killed.
+  await Promise.allSettled([visitors, reloads]);
+  const [sessions] = await Promise.all([visitors, reloads]);
 
   const all = sessions.flat();
   const isOutOfTurn = (number: number | undefined, at: number): boolean => number !== at + 1;
@@ -140,6 +144,32 @@ test.serial('a rolling restart loses no session and counts no request twice', as
   t.is(printed.stderr, '');
   t.false(existsSync(join(cwd, 'data/.sockets')));
 });
+
+test.serial(
+  'a stopping server answers a client that had connected but sent nothing yet',
+  async (t) => {
+    const cwd = await project(t);
+    const env = { ...process.env, ...settings };
+    const server = spawn(process.execPath, [join(example, 'app.js')], { cwd, env });
+    const closed = once(server, 'close');
+    t.teardown(() => server.kill('SIGKILL'));
+    const [line] = await once(server.stdout, 'data');
+    const url = new URL(/http:\S+/.exec(line)[0]);
+    const client = connect(Number(url.port), url.hostname);
+    const response = text(client);
+    await once(client, 'connect');
+    // Connections are accepted in order, so the server has the first one once it answers another.
+    await visit(url.href, new Agent());
+
+    server.kill('SIGTERM');
+    const isRefused = ({ code }) => code === 'ECONNREFUSED';
+    await until(() => visit(url.href, new Agent()).then(() => false, isRefused));
+    client.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
+
+    t.regex(await response, /^HTTP\/1.1 200 OK/);
+    t.deepEqual(await closed, [0, null]);
+  },
+);
 
 test.serial(
   'all workers share one rate limit during a burst, and it persists across a restart',
