@@ -119,9 +119,9 @@ function stop(): void {
   isStopping = true;
   // The worker starts no more jobs. After 20 s it aborts the running ones, and others take them.
   const jobsEnded = worker.close({ signal: AbortSignal.timeout(20_000) });
-  // `server.close()` would drop a new connection whose request has not arrived yet. The method of
-  // its base class only stops listening, so give such clients a moment before closing the idle ones.
-  setTimeout(() => server.closeIdleConnections(), 3_000);
+  // Clients get 10 s to finish. That is longer than the keep-alive timeout that they were promised.
+  setTimeout(() => server.closeAllConnections(), 10_000);
+  // Only stop listening. `server.close()` would also drop connections that are about to be used.
   Server.prototype.close.call(server, async () => {
     await jobsEnded;
     await store.close();

@@ -146,27 +146,39 @@ test.serial('a rolling restart loses no session and counts no request twice', as
 });
 
 test.serial(
-  'a stopping server answers a client that had connected but sent nothing yet',
+  'a stopping server answers a new client, keeps its keep-alive promise and drops a stalled client',
   async (t) => {
     const cwd = await project(t);
     const env = { ...process.env, ...settings };
     const server = spawn(process.execPath, [join(example, 'app.js')], { cwd, env });
-    const closed = once(server, 'close');
     t.teardown(() => server.kill('SIGKILL'));
     const [line] = await once(server.stdout, 'data');
     const url = new URL(/http:\S+/.exec(line)[0]);
-    const client = connect(Number(url.port), url.hostname);
-    const response = text(client);
-    await once(client, 'connect');
-    // Connections are accepted in order, so the server has the first one once it answers another.
-    await visit(url.href, new Agent());
+    const open = async () => {
+      const socket = connect(Number(url.port), url.hostname);
+      await once(socket, 'connect');
+      return socket;
+    };
+    const request = 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n';
+    const [silent, stalled, idle] = [await open(), await open(), await open()];
+    const response = text(silent);
+    stalled.resume().write(request.slice(0, 20));
+    const sentAt = performance.now();
+    const idleMs = once(idle, 'close').then(() => performance.now() - sentAt);
+    // Connections are accepted in order, so the server has all three once it answers the last.
+    idle.write(request);
+    const [head] = await once(idle, 'data');
+    t.regex(String(head), /Keep-Alive: timeout=5\r/);
 
+    // The process managers in the manual kill a process that is still running after 30 seconds.
+    const closed = once(server, 'close', { signal: AbortSignal.timeout(30_000) });
     server.kill('SIGTERM');
     const isRefused = ({ code }) => code === 'ECONNREFUSED';
     await until(() => visit(url.href, new Agent()).then(() => false, isRefused));
-    client.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    silent.write(request);
 
     t.regex(await response, /^HTTP\/1.1 200 OK/);
+    t.true((await idleMs) >= 5_000, 'an idle connection stays open for the advertised time');
     t.deepEqual(await closed, [0, null]);
   },
 );
