@@ -119,9 +119,10 @@ function stop(): void {
   isStopping = true;
   // The worker starts no more jobs. After 20 s it aborts the running ones, and others take them.
   const jobsEnded = worker.close({ signal: AbortSignal.timeout(20_000) });
-  // Clients get 10 s to finish. That is longer than the keep-alive timeout that they were promised.
-  setTimeout(() => server.closeAllConnections(), 10_000);
-  // Only stop listening. `server.close()` would also drop connections that are about to be used.
+  // Requests get 25 s, which leaves time to close the store before the process is killed at 30 s.
+  setTimeout(() => server.closeAllConnections(), 25_000);
+  // The `close` of `net.Server` only stops listening. That of `http.Server` also drops idle
+  // connections, on which a request may be just arriving.
   Server.prototype.close.call(server, async () => {
     await jobsEnded;
     await store.close();

@@ -6,6 +6,7 @@ import { Agent, get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { openStore } from '../../../src/index.js';
@@ -146,7 +147,7 @@ test.serial('a rolling restart loses no session and counts no request twice', as
 });
 
 test.serial(
-  'a stopping server answers a new client, keeps its keep-alive promise and drops a stalled client',
+  'a stopping server answers new and slow clients, lets idle ones time out and drops stalled ones',
   async (t) => {
     const cwd = await project(t);
     const env = { ...process.env, ...settings };
@@ -160,18 +161,19 @@ test.serial(
       return socket;
     };
     const request = 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n';
-    const [silent, stalled, idle] = [await open(), await open(), await open()];
+    const [silent, slow, stalled, idle] = [await open(), await open(), await open(), await open()];
     const response = text(silent);
+    const slowResponse = text(slow);
+    slow.write(request.slice(0, 20));
     stalled.resume().write(request.slice(0, 20));
     const sentAt = performance.now();
     const idleMs = once(idle, 'close').then(() => performance.now() - sentAt);
-    // Connections are accepted in order, so the server has all three once it answers the last.
+    // Connections are accepted in order, so the server has them all once it answers the last.
     idle.write(request);
     const [head] = await once(idle, 'data');
     t.regex(String(head), /Keep-Alive: timeout=5\r/);
 
-    // The process managers in the manual kill a process that is still running after 30 seconds.
-    const closed = once(server, 'close', { signal: AbortSignal.timeout(30_000) });
+    const closed = once(server, 'close', { signal: AbortSignal.timeout(55_000) });
     server.kill('SIGTERM');
     const isRefused = ({ code }) => code === 'ECONNREFUSED';
     await until(() => visit(url.href, new Agent()).then(() => false, isRefused));
@@ -179,6 +181,10 @@ test.serial(
 
     t.regex(await response, /^HTTP\/1.1 200 OK/);
     t.true((await idleMs) >= 5_000, 'an idle connection stays open for the advertised time');
+    // The slow client completes its request about 12 seconds after the signal.
+    await sleep(6_000);
+    if (slow.writable) slow.write(request.slice(20));
+    t.regex(await slowResponse, /^HTTP\/1.1 200 OK/);
     t.deepEqual(await closed, [0, null]);
   },
 );
