@@ -4,7 +4,7 @@
  *
  * An application that outgrows the embedded cluster can use the same `Store` API on a real etcd.
  * This benchmark starts three local etcd members and measures writes with 1 and with 64 calls in
- * flight. It then measures the throughput of a watch, and checks that the revisions it delivers are
+ * flight, and the first write of a new store. It then measures the throughput of a watch, and checks that the revisions it delivers are
  * consecutive and have the expected number of changes.
  */
 import type { Store } from '../src/api/store.js';
@@ -47,7 +47,7 @@ interface Figure {
   readonly latencyMicros?: LatencyMicros;
   /**
    * `speedRatio` and `p50Ratio` are the throughput and the median latency, divided by those of the
-   * bare client.
+   * load's first client.
    */
   readonly speedRatio?: number;
   readonly p50Ratio?: number;
@@ -59,9 +59,11 @@ export const outgrow: Benchmark = benchmark({
   question: 'How much overhead does the store add on etcd, compared with a bare client?',
   method:
     "This benchmark starts three etcd members on this machine. balsa's store and a bare " +
-    '`@grpc/grpc-js` client alternately write to 1,024 keys. With `exactlyOnce`, each write ' +
-    'has an idempotency key. Writes to a single key must stay in order, so they are sent one ' +
+    '`@grpc/grpc-js` client alternately write to 1,024 keys. By default, each write of the ' +
+    'store has an idempotency key, which `exactlyOnce: false` turns off. Writes to a single key must stay in order, so they are sent one ' +
     "at a time. The ratios are the store's results divided by those of the bare client. " +
+    'A short session opens a store, writes one key and closes the store. Its ratios compare ' +
+    'the default with `exactlyOnce: false`. ' +
     'Finally, a watch receives many changes, and the run fails if one is missing or out of ' +
     'order. The benchmark is skipped if etcd is not installed.',
   options,
@@ -98,6 +100,14 @@ type Put = () => Promise<unknown>;
 
 /** There are many short rounds, because the machine may be busy with other work at times. */
 const rounds = 20;
+const plainClient = 'store, exactlyOnce: false';
+
+/** One load, and the clients that are measured under it. */
+interface Comparison {
+  readonly what: string;
+  readonly outstanding: number;
+  readonly puts: Readonly<Record<string, Put>>;
+}
 
 async function measure(members: EtcdMembers, load: Load, context: Context): Promise<Figure[]> {
   const value = Buffer.alloc(load.valueBytes, 'x');
@@ -106,7 +116,7 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
   const { port } = await members.leader();
   const bare = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure());
   await using store = await openEtcdStore(url, { codec: 'bytes' });
-  await using exactlyOnce = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: true });
+  await using plain = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: false });
   const [path] = methods.put;
   const asIs = (bytes: Buffer): Buffer => bytes;
   let count = 0;
@@ -124,18 +134,29 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
         });
       }),
     store: () => store.set(nextKey(), value),
-    'store, exactlyOnce': () => exactlyOnce.set(nextKey(), value),
+    [plainClient]: () => plain.set(nextKey(), value),
   };
+  const session = (exactlyOnce: boolean) => async (): Promise<void> => {
+    await using brief = await openEtcdStore(url, { codec: 'bytes', exactlyOnce });
+    await brief.set(nextKey(), value);
+  };
+  const oneKey = { 'store, one key': () => store.set('key', value) };
+  const loads: readonly Comparison[] = [
+    { what: 'one set at a time', outstanding: 1, puts },
+    { what: '64 sets at a time', outstanding: 64, puts: { ...puts, ...oneKey } },
+    {
+      what: 'open, set and close',
+      outstanding: 1,
+      puts: { [plainClient]: session(false), store: session(true) },
+    },
+  ];
   try {
-    const figures = [
-      ...(await compare(puts, 1, load.seconds, context)),
-      ...(await compare(
-        { ...puts, 'store, one key': () => store.set('key', value) },
-        64,
-        load.seconds,
-        context,
-      )),
-    ];
+    const figures: Figure[] = [];
+    for (const [at, comparison] of loads.entries()) {
+      const reportProgress = (part: number, what: string): void =>
+        context.reportProgress((0.9 * (at + part)) / loads.length, what);
+      figures.push(...(await compare(comparison, load.seconds, { ...context, reportProgress })));
+    }
     context.reportProgress(0.9, 'watching');
     return [...figures, await watch(store, load.events, context.signal)];
   } finally {
@@ -156,8 +177,7 @@ interface Score {
  * time.
  */
 async function compare(
-  puts: Readonly<Record<string, Put>>,
-  outstanding: number,
+  { what, outstanding, puts }: Comparison,
   seconds: number,
   { signal, reportProgress }: Context,
 ): Promise<Figure[]> {
@@ -168,15 +188,13 @@ async function compare(
   for (const { put } of scores)
     await measureWindow({ put, ...warmUp }, outstanding, seconds / 2, signal);
   for (let round = 0; round < rounds; round += 1) {
-    const part = round / rounds / 2;
-    reportProgress(outstanding === 1 ? part : 0.45 + part, `${outstanding} sets at a time`);
+    reportProgress(round / rounds, what);
     for (const score of scores) await measureWindow(score, outstanding, seconds / rounds, signal);
   }
   const figures = scores.map(({ client, latencies, speeds }) => {
     const perSecond = spreadOf(speeds).median;
     return { client, perSecond, latencyMicros: summarizeLatencies(latencies) };
   });
-  const what = outstanding === 1 ? 'one set at a time' : `${outstanding} sets at a time`;
   const [bare] = figures;
   return figures.map((figure) => {
     if (bare === undefined || figure === bare) return { what, ...figure };

@@ -27,7 +27,9 @@ export async function coresOfEtcd(load: LightLoad, place: Place): Promise<number
   await using members = await EtcdMembers.start(place);
   const cpuSeconds = (): number => cpuSecondsOf(members);
   if (Number.isNaN(cpuSeconds())) return undefined;
-  await using store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
+  // Plain puts are etcd's cheapest writes.
+  const url = `etcd://${members.addresses.join()}`;
+  await using store = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: false });
   const signal = AbortSignal.any([place.signal, members.signal]);
   return await measureCpuUnderLoad(
     { set: (key) => store.set(key, value), cpuSeconds },

@@ -329,8 +329,10 @@ const onEtcd = excerptOf(outgrow, {
     'A balsa store on etcd and a bare `@grpc/grpc-js` client alternately write to three etcd ' +
       "members, which keep their data in memory. `ratio` is the store's throughput divided by " +
       "the bare client's.",
-    'With `exactlyOnce`, each write has an idempotency key. In the `one key` row, the store ' +
-      'sends the writes one at a time, because writes to the same key must stay in order.',
+    'By default, each write has an idempotency key, which `exactlyOnce: false` turns off. In ' +
+      'the `one key` row, the store sends the writes one at a time, because writes to the same ' +
+      'key must stay in order. `open, set and close` uses a new store for each write, as a short ' +
+      'script does, and its `ratio` compares the default with `exactlyOnce: false`.',
   ].join('\n\n'),
   examples: { '3 members': '--data-dir /dev/shm --seconds 2' },
   rows: ['client', /^store/],

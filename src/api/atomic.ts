@@ -94,7 +94,8 @@ export class AtomicWrite implements BalsaAtomic {
       if (!('revision' in condition)) rejectUnknownFields(condition);
       const revision = checkOption(expectedRevision, 'revision', condition.revision);
       this.#checks.push({ kind: 'check', key, revision });
-      this.#checkCount('checks', this.#checks.length);
+      const { operationsMax, countReason } = this.#engine;
+      checkCount('checks', this.#checks.length, operationsMax, countReason);
     });
   }
 
@@ -159,7 +160,7 @@ export class AtomicWrite implements BalsaAtomic {
       if (this.#bytes > writeBytesMax) throw tooLarge(writeBytesMax);
       if (this.#bytes > smallBytesMax) outstanding.admit();
       this.#writes.set(name, operation);
-      this.#checkCount('writes', this.#writes.size);
+      checkCount('writes', this.#writes.size, this.#engine.keysMax ?? this.#engine.operationsMax);
     });
   }
 
@@ -170,10 +171,6 @@ export class AtomicWrite implements BalsaAtomic {
       this.#firstError = { reason };
     }
     return this;
-  }
-
-  #checkCount(what: string, count: number): void {
-    checkCount(what, count, this.#engine.operationsMax, this.#engine.countReason);
   }
 }
 

@@ -181,8 +181,9 @@ export interface Atomic<V = Value> {
    * `RAFT_VALUE_TOO_LARGE` if the write is too large, and with `RAFT_TIMEOUT` after `timeoutMs`.
    * `Store` lists the other error codes.
    *
-   * On etcd the limit is 128 checks and 128 writes. The `once` option uses one of each, and so does
-   * the store option `retry` or `exactlyOnce`. Each lock uses one check.
+   * On etcd the limit is 128 checks and 128 writes. The `once` option uses one of each, and each
+   * lock uses one check. The store option `exactlyOnce`, which is on by default, uses one check, or
+   * three if there are 128 writes.
    */
   commit(options?: CommitOptions): Promise<AtomicResult>;
 }

@@ -26,11 +26,6 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly readBudget?: ReadBudget;
   /** Whether the empty key is allowed. Default false. */
   readonly hasEmptyKey?: boolean;
-  /**
-   * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
-   * limited.
-   */
-  readonly keysMax?: number;
   /** The store's `retry` option. Default false. */
   readonly retry?: boolean;
   /**

@@ -5,9 +5,9 @@
  * writes in the meantime.
  *
  * Every store client has one `LateWrites`, which the adapters and the cache reach through
- * `lateWritesOf`. etcd can settle only writes that carry an idempotency key, and that key is too
- * expensive for a plain `set`. The features therefore name the prefixes of their keys, and the etcd
- * engine adds an idempotency key to the writes under those prefixes.
+ * `lateWritesOf`. etcd can settle only writes that carry an idempotency key, which a store with
+ * `exactlyOnce: false` omits. The features therefore name the prefixes of their keys, and the etcd
+ * engine always adds an idempotency key to the writes under those prefixes.
  */
 import { isRaftError } from '../base/errors.js';
 import { untilAborted } from '../base/time/call-deadline.js';
@@ -49,15 +49,13 @@ export class LateWrites {
     return false;
   }
 
-  /** Starts to settle the write that failed with `error`, if its outcome is unknown. */
+  /**
+   * Starts to settle the write that failed with `error`, if its outcome is unknown. It starts
+   * immediately, because the next write may come from another client.
+   */
   add(error: unknown): void {
     if (!isRaftError(error) || error.details.outcome !== 'unknown') return;
-    this.addSettle(() => error.settle());
-  }
-
-  /** Starts to settle a write immediately, because the next write may come from another client. */
-  addSettle(settle: Settle): void {
-    this.#unsettled.add(settle);
+    this.#unsettled.add(() => error.settle());
     void this.#settleAll();
   }
 

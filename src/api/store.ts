@@ -61,7 +61,8 @@ export interface StoreInfo {
   readonly writeBytesMax: number;
   /**
    * The maximum number of operations, such as `set`, in one `store.atomic()` write. The same limit
-   * applies separately to its conditions (`check` calls).
+   * applies separately to its conditions (`check` calls). On etcd, a write with few conditions may
+   * have one operation more.
    */
   readonly operationsMax: number;
   /**
@@ -267,7 +268,7 @@ export interface Store<V = Value> extends BasicStore<V> {
    * Deletes several keys atomically, in one revision. The keys must be strings: anything else is
    * rejected, and never treated as a range. All keys must fit into one Raft log entry
    * (`entryBytesMax`, 1 MiB by default). On etcd the limit is 128 keys. The `once` option lowers it
-   * by one, and so does the store option `retry` or `exactlyOnce`.
+   * to 126, or to 127 with the store option `exactlyOnce: false`.
    */
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 

@@ -301,9 +301,10 @@ export class TransactionRun implements Transaction {
   }
 
   #write(name: string, writeOf: () => Write): void {
-    const { writeBytesMax, operationsMax, outstanding, codec } = this.#engine;
+    const { writeBytesMax, outstanding, codec } = this.#engine;
+    const operationsMax = this.#engine.keysMax ?? this.#engine.operationsMax;
     if (this.writes.size >= operationsMax && !this.writes.has(name)) {
-      this.limitError ??= tooMany('writes', `more than ${operationsMax} keys`, this.#engine);
+      this.limitError ??= tooMany('writes', `more than ${operationsMax} keys`, { operationsMax });
     }
     if (this.limitError) throw this.limitError;
     try {

@@ -25,8 +25,13 @@ export interface SizeLimits {
 
 export interface WriteLimits extends SizeLimits {
   readonly codec: Codec;
-  /** The maximum number of checks in one atomic write, and also the maximum number of writes. */
+  /** The maximum number of checks in one atomic write. */
   readonly operationsMax: number;
+  /**
+   * The maximum number of keys that one call writes. Default: `operationsMax` for an atomic write
+   * or a transaction, and no limit for `setMany` and `deleteMany`.
+   */
+  readonly keysMax?: number;
   /** An explanation that error messages append to `operationsMax`, if that limit needs one. */
   readonly countReason?: string | undefined;
   /** Counts the bytes of this client's in-flight writes. */

@@ -40,6 +40,9 @@ interface ErrorPattern {
 export const needsMajority =
   'A majority of the etcd members must be running and able to reach each other.';
 const checkUser = "Check the 'username' and 'password' options, and the user's roles in etcd.";
+const hiddenKeys =
+  "Unless 'exactlyOnce' is false, a user who writes also needs write permission for the store's " +
+  "hidden keys, which start with its 'prefix' and the bytes ff ff ff.";
 const sizeLimit =
   'By default, etcd limits a write to 1.5 MiB. Write less data, or raise its --max-request-bytes.';
 const wrongPort =
@@ -74,7 +77,11 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     code: 'RAFT_ACCESS_DENIED',
     advice: checkUser,
   },
-  denied: { text: /^permission denied$/, code: 'RAFT_ACCESS_DENIED', advice: checkUser },
+  denied: {
+    text: /^permission denied$/,
+    code: 'RAFT_ACCESS_DENIED',
+    advice: `${checkUser} ${hiddenKeys}`,
+  },
   authOff: { text: /^authentication is not enabled$/, code: 'RAFT_WRONG_SERVER' },
   tooLarge: { text: /^request is too large$/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
   tooMany: {
@@ -83,7 +90,8 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     advice:
       'Split the write into smaller ones. By default (--max-txn-ops), etcd allows 128 checks and ' +
       '128 writes per request. Each lock, and each key that is read, incremented or set with ' +
-      "'keepTtl', uses one check. 'once' and 'exactlyOnce' each use one check and one write.",
+      "'keepTtl', uses one check. 'once' uses one check and one write. The store option " +
+      "'exactlyOnce', which is on by default, uses one check, or three if there are 128 writes.",
   },
   invalid: {
     text: /^(?:duplicate key given in txn request|too large lease TTL)$/,

@@ -56,8 +56,8 @@ export interface EtcdOptions {
   readonly requestTimeoutMs?: number;
   /**
    * Retries calls through transient faults, such as the loss of an etcd member. Each call takes
-   * effect exactly once, because this option also enables `exactlyOnce`, which adds an idempotency
-   * key to each write. A call keeps retrying until its own `signal` or `timeoutMs` stops it.
+   * effect exactly once, so this option cannot be combined with `exactlyOnce: false`.
+   * A call keeps retrying until its own `signal` or `timeoutMs` stops it.
    * Default: false.
    */
   readonly retry?: boolean;
@@ -76,11 +76,12 @@ export interface EtcdOptions {
   /** The maximum number of open watches per client. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
   /**
-   * Adds an idempotency key to each write automatically, which makes retries safe. If a write
-   * rejects, the error's `settle()` method can then determine whether the write was applied.
-   * Without this option, losing the connection to etcd during a write leaves the write's outcome
-   * unknown. The option makes writes slower; docs/benchmarks.md has figures. The adapters and the
-   * cache don't need it, because their writes always have such a key. Default: false.
+   * Adds a hidden idempotency key to each write, so that the store can resend the write safely. A
+   * write that has failed is never applied after a later write of the same store, and its error's
+   * `settle()` method can determine whether it was applied. With `false`, writes are faster
+   * (docs/benchmarks.md has figures), but a write that loses its connection fails immediately, its
+   * outcome stays unknown, and it may still undo a later write. The adapters and the cache use
+   * idempotency keys even then. Default: true.
    */
   readonly exactlyOnce?: boolean;
   /**
@@ -212,7 +213,7 @@ export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> =
   requestTimeoutMs: integer({ min: 1, max: 86_400_000, default: 5_000 }),
   valueBytesMax: integer({ min: 64, max: 2 ** 28, default: 10 * 2 ** 20 }),
   ...clientLimits,
-  exactlyOnce: ({ retry }) => (retry ? onWithRetry : flag(false)),
+  exactlyOnce: ({ retry }) => (retry ? onWithRetry : flag(true)),
   separateLocks: protective(
     flag(false),
     'Pass true or false, as the other applications that share the locks do.',

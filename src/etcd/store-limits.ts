@@ -19,16 +19,15 @@ export function storeLimitsOf(
   options: Pick<ResolvedEtcdOptions, 'exactlyOnce' | 'valueBytesMax'>,
 ): StoreLimits {
   const { exactlyOnce, valueBytesMax } = options;
-  // A write's idempotency key uses up one operation in each list of the transaction.
-  const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
   return {
     keyBytesMax,
     valueBytesMax,
     writeBytesMax: valueBytesMax,
-    operationsMax: keysMax,
-    keysMax,
+    // A write's idempotency key uses up one check. Its put fits in beside any number of writes.
+    operationsMax: exactlyOnce ? operationsMax - 1 : operationsMax,
+    keysMax: operationsMax,
     countReason: exactlyOnce
-      ? ` (etcd allows ${operationsMax}, and 'retry' or 'exactlyOnce' uses one)`
+      ? ` (etcd allows ${operationsMax}, and the store option 'exactlyOnce' uses one)`
       : undefined,
   };
 }

@@ -119,7 +119,7 @@ export class EtcdStore extends StoreMethods {
     const { codec, requestTimeoutMs, retry, exactlyOnce } = options;
     const share = options.callBudget && new BudgetShare(options.callBudget, 'writes');
     const limits = storeLimitsOf(options);
-    const { keyBytesMax, keysMax } = limits;
+    const { keyBytesMax, operationsMax } = limits;
     super({
       clock,
       limitClock,
@@ -158,7 +158,7 @@ export class EtcdStore extends StoreMethods {
       connection,
       space,
       codec: codecs[codec],
-      operationsMax: keysMax,
+      operationsMax,
       contention: this.common.contention,
       idempotencyKeys,
       ttlLeases,

@@ -134,7 +134,8 @@ test.serial(
 
     t.is(await etcd.until(store.increment('n')), 1);
 
-    t.is(methods.join(' '), 'range txn txn txn range range range range txn');
+    // The key changes before the first three polls. The number of further polls depends on timing.
+    t.regex(methods.join(' '), /^range txn txn txn (range ){4,5}txn$/);
   },
 );
 

@@ -1,6 +1,6 @@
 /**
  * Tests `withLock` on the simulated etcd, with callbacks that never finish and with writes that
- * reach etcd's limit of 128 comparisons. Each write inside the callback uses one of those
+ * reach etcd's limit on comparisons. Each write inside the callback uses one of those
  * comparisons to check that the lock is still held.
  */
 import test from 'ava';
@@ -31,11 +31,11 @@ test.serial(
 );
 
 test.serial(
-  'inside withLock(), a write that needs all 128 comparisons itself is rejected, unless lock: [] turns off the lock check',
+  'inside withLock(), a write that needs all 127 comparisons itself is rejected, unless lock: [] turns off the lock check',
   async (t) => {
     const etcd = new DrivenEtcd();
     const store = etcd.client().store();
-    const entries = Array.from({ length: 128 }, (_, at): [string, number] => [`k${at}`, at]);
+    const entries = Array.from({ length: 127 }, (_, at): [string, number] => [`k${at}`, at]);
     const keep = (some, options) => store.setMany(some, { keepTtl: true, ...options });
     const add = (some, options) =>
       some.reduce((write, [key]) => write.increment(key), store.atomic()).commit(options);

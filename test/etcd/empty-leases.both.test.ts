@@ -264,7 +264,7 @@ test.serial(
 test.serial('an empty lease is revoked later if the first scan or revocation fails', async (t) => {
   for (const failing of ['range', 'leaseRevoke']) {
     const etcd = new NotedEtcd();
-    await etcd.set(etcd.open(), 'a', monthMs);
+    await etcd.set(etcd.client().store({ exactlyOnce: false }), 'a', monthMs);
     etcd.delete('a');
     etcd.intercept = (method) => {
       if (method === failing && etcd.clock.nowMs() < 10_000) throw refusal(15, 'corrupt cluster');

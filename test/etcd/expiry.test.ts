@@ -231,9 +231,9 @@ onEtcd(
   },
 );
 
-onEtcd('a write with 128 checks fails if one of the checked keys has expired', async (t, stage) => {
+onEtcd('a write with 127 checks fails if one of the checked keys has expired', async (t, stage) => {
   const { store, pass } = stage;
-  const entries = entriesOf(127);
+  const entries = entriesOf(126);
   const atomic = store.atomic();
   for (const [key] of entries) atomic.set(key, 1);
   const { revision } = await atomic.set('brief', 1, { ttlMs: 100 }).commit();
@@ -301,5 +301,5 @@ onEtcd('calls that encounter no expired key take one request each', async (t, { 
   await store.delete('k001');
   await store.set('k002', 1);
 
-  t.deepEqual(methods, ['range', 'range', 'range', 'range', 'txn', 'txn', 'put']);
+  t.deepEqual(methods, ['range', 'range', 'range', 'range', 'txn', 'txn', 'txn']);
 });

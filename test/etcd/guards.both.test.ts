@@ -1,7 +1,7 @@
 /**
  * Tests conditional writes on a real etcd. A condition that etcd can evaluate takes one request,
  * and a range that a transaction has read takes one comparison per key. etcd allows 128 comparisons
- * per request, of which the `retry` and `once` options each use one. With the `exactlyOnce` option,
+ * per request, of which the `exactlyOnce` and `once` options each use one. With the `exactlyOnce` option,
  * the store detects duplicate requests.
  */
 import { loadEnvironment } from '../../src/etcd/environment.js';
@@ -156,9 +156,10 @@ withEtcd(
 );
 
 soakWithEtcd(
-  'a transaction that writes can read 127 keys of a range, or 125 with retry and once',
+  'a transaction that writes can read 127 keys of a range, or 125 with exactlyOnce and once',
   async (t) => {
-    const [{ relay, store }, patient] = [await behindRelay(t), await open(t, { retry: true })];
+    const { relay, store } = await behindRelay(t, { exactlyOnce: false });
+    const patient = await open(t);
     const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
     await store.setMany(keys.map((key) => [key, 0]));
     await store.lock('k1');

@@ -1,7 +1,7 @@
 /**
  * Tests the writes that a real etcd rejects permanently: those that exceed its limit of 128
  * operations, and all writes during a corruption alarm. Also tests reads of an empty range. The
- * `retry`, `once` and `lock` options each use one of the 128 operations.
+ * `exactlyOnce`, `once` and `lock` options each use one of the 128 operations.
  */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all, codeOf } from '../api/suite/stage.js';
@@ -35,9 +35,9 @@ const writes = {
 };
 
 soakWithEtcd(
-  'a write can check and modify 128 keys, minus one each for retry, once and lock',
+  'a write can check and modify 128 keys, minus one each for exactlyOnce, once and lock',
   async (t) => {
-    const [plain, patient] = [await open(t), await open(t, { retry: true })];
+    const [plain, patient] = [await open(t, { exactlyOnce: false }), await open(t)];
     await plain.setMany(
       keysOf(128).map((key) => [key, 0]),
       long,
@@ -62,10 +62,10 @@ soakWithEtcd(
 );
 
 soakWithEtcd(
-  'a transaction on 128 keys is retried successfully if its keys change concurrently',
+  'a transaction on 127 keys is retried successfully if its keys change concurrently',
   async (t) => {
     const [store, other] = [await open(t), await open(t)];
-    const keys = keysOf(128);
+    const keys = keysOf(127);
     await store.setMany(
       keys.map((key) => [key, 0]),
       long,
@@ -82,9 +82,25 @@ soakWithEtcd(
       for (const [at, key] of keys.entries()) tx.set(key, values[at] + 1, { keepTtl: true });
     });
 
-    t.deepEqual([runs, await store.get('k127')], [2, 11]);
+    t.deepEqual([runs, await store.get('k126')], [2, 11]);
   },
 );
+
+withEtcd('an idempotency key fits beside 128 writes, with up to 125 checks', async (t) => {
+  const store = await open(t);
+  const write = (checks: number) => {
+    const atomic = store.atomic();
+    for (const key of keysOf(checks)) atomic.check({ key: `absent ${key}` });
+    for (const key of keysOf(128)) atomic.set(key, checks, long);
+    return codeOf(() => atomic.commit());
+  };
+
+  for (const checks of [0, 63, 64, 124, 125]) t.is(await write(checks), 'done', `${checks}`);
+
+  t.is(await write(126), 'RAFT_INVALID_OPTION');
+  t.is(await store.get('k127'), 125);
+  t.like(await store.deleteMany(keysOf(128)), { deleted: 128 });
+});
 
 withEtcd(
   'the error for a write with too many keys explains which keys count toward the limit',

@@ -59,9 +59,9 @@ const forgeries: readonly ((exchange: Exchange) => void)[] = [
 ];
 
 withEtcd(
-  "any error that a proxy returns for a write gives the outcome 'unknown', and the write is not retried",
+  "without exactlyOnce, any error that a proxy returns for a write gives the outcome 'unknown', and the write is not retried",
   async (t) => {
-    const { relay, store, direct } = await stage(t);
+    const { relay, store, direct } = await stage(t, { exactlyOnce: false });
 
     for (const [at, forgery] of forgeries.entries()) {
       void relay.next(write, after(forgery));
@@ -343,8 +343,9 @@ withEtcd(
       t.like(error, { code: 'RAFT_OVERLOADED', ...unknown });
       const settled = await error.settle().catch((refusal) => refusal);
       const revision = (await store.entry(key))?.revision;
-      // An attempt that timed out may still be applied. Preventing that would take another write.
-      if (settled instanceof Error) t.like(settled, { code: 'RAFT_OVERLOADED', ...unknown });
+      // An attempt that timed out may still be applied. The store prevents that by revoking the
+      // lease of its idempotency keys, and the outcomes are lost with them.
+      if (settled instanceof Error) t.like(settled, unknown);
       else t.deepEqual(settled, { done: revision !== undefined, revision });
     }
     const [, last] = await fill(32);

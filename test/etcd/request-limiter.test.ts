@@ -2,12 +2,12 @@
 import test from 'ava';
 import { DrivenEtcd } from './simulated/driven.js';
 
-/** Opens a store that allows two requests in flight. Each put takes `putMs`. */
+/** Opens a store that allows two requests in flight. Each write takes `putMs`. */
 async function open(putMs: number) {
   const etcd = new DrivenEtcd();
   const client = etcd.client({}, { requestsMax: 2 });
   const store = await etcd.until(client.open());
-  client.hazards.add((way, method) => (way === 'reply' && method === 'put' ? putMs : 0));
+  client.hazards.add((way, method) => (way === 'reply' && method === 'txn' ? putMs : 0));
   const startMs = etcd.clock.nowMs();
   /** Writes a key, and resolves to the time at which the write finished, or to its error. */
   const set = (key: unknown, options?) =>

@@ -16,20 +16,21 @@ delete tiny.pageBytesMax;
 for (const [name, weak, options, limits] of [
   ['simulated etcd 3.4, tiny bounds', { unlistedShare: 0.5 }, {}, tiny],
   [
-    'simulated etcd 3.7, json, exactly once',
+    'simulated etcd 3.7, json, without exactlyOnce',
     { hidesLeases: true },
-    { codec: 'json', exactlyOnce: true },
+    { codec: 'json', exactlyOnce: false },
     {},
   ],
 ] as const) {
   const etcd = new DrivenEtcd(weak);
   const client = etcd.client({ latencyMsMax: 1 }, limits);
-  const isPlain = options.exactlyOnce === undefined;
+  const isDefault = options.exactlyOnce === undefined;
   testStore(name, {
     open: () => client.open({ ...options, requestTimeoutMs: 60_000 }),
     supports: {
       ...{ peek: false, namedWrites: false, ttlMsMin: 2_000, clock: etcd.clock },
-      ...{ anyValue: isPlain, visibleRevisions: isPlain, operationsMax: isPlain ? 128 : 127 },
+      ...{ anyValue: isDefault, visibleRevisions: !isDefault },
+      ...{ operationsMax: isDefault ? 127 : 128, writesMax: 128 },
     },
     register: (title, check) => test.serial(title, (t) => etcd.until(check(t))),
     // With pages of five keys, they would take most of the time.

@@ -204,7 +204,7 @@ for (const [where, isWithin] of [
 soakWithEtcd(
   'close() revokes empty leases, except one that a delayed write may still use',
   async (t) => {
-    const { relay, store } = await behindRelay(t);
+    const { relay, store } = await behindRelay(t, { exactlyOnce: false });
     const before = await leasesOf(await etcd());
     await store.set('taken', 1);
     await store.set('taken', 2, { ...long, ifAbsent: true });

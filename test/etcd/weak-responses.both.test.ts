@@ -137,7 +137,7 @@ soak(
 
     await etcd.pass(2_000 + 1_400 + 500);
 
-    t.is(etcd.leases.all.size, 0);
+    t.is(etcd.leases.all.size, 1, 'only the lease of the idempotency keys is left');
   },
 );
 
@@ -148,7 +148,9 @@ test.serial(
       [500, 1_500],
       [4_000, 2_000],
     ]) {
-      const { etcd, client, store } = await twoStores();
+      const { etcd, client } = await twoStores();
+      // Otherwise the store would resend the write after a second.
+      const store = await etcd.until(client.open({ exactlyOnce: false }));
       let writes = 0;
       client.hazards.add((way, method) => {
         if (way !== 'request' || method !== 'txn') return 0;

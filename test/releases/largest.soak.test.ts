@@ -5,28 +5,29 @@
 import test, { type ExecutionContext } from 'ava';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
 import { calls } from './largest/calls.js';
-import { ownCheckout as checkout, fits, readSizes } from './largest/sizes.js';
+import { ownCheckout as checkout, columns, fits, readSizes } from './largest/sizes.js';
 
 const etcd = etcdOfFile(quickEtcd);
 
-async function check(t: ExecutionContext, url?: string): Promise<void> {
+async function check(t: ExecutionContext, column: number): Promise<void> {
   t.timeout(300_000);
+  const { isEtcd, options } = columns[column];
+  const url = isEtcd ? urlOf(await etcd()) : undefined;
   const sizes = readSizes();
   t.deepEqual(Object.keys(sizes).sort(), Object.keys(calls).sort(), 'run `npm run largest`');
 
   const refused = [];
-  for (const [name, [embedded, onEtcd]] of Object.entries(sizes)) {
-    const size = url ? onEtcd : embedded;
-    if (size > 0 && !(await fits({ checkout, url }, name, size))) refused.push(`${name}: ${size}`);
+  for (const [name, { [column]: size }] of Object.entries(sizes)) {
+    if (size > 0 && !(await fits({ checkout, url, options }, name, size)))
+      refused.push(`${name}: ${size}`);
   }
 
   t.deepEqual(refused, []);
 }
 
-test.serial('an embedded store accepts the largest calls that any release has accepted', (t) =>
-  check(t),
-);
-
-withEtcd('a store on etcd accepts the largest calls that any release has accepted', async (t) =>
-  check(t, urlOf(await etcd())),
-);
+for (const [column, { name, isEtcd }] of columns.entries()) {
+  const register = isEtcd ? withEtcd : test.serial;
+  register(`${name} accepts the largest calls that any release has accepted`, (t) =>
+    check(t, column),
+  );
+}

@@ -69,7 +69,9 @@ export async function openEtcdLoad(
 
 async function fromThisThread(members: EtcdMembers, options: EtcdLoadOptions): Promise<EtcdLoad> {
   const { signal } = options;
-  const store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
+  // Plain puts are etcd's fastest writes, and are what h2load sends.
+  const url = `etcd://${members.addresses.join()}`;
+  const store = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: false });
   return {
     clients: (size, loadId) => clientOnThisThread(store, size, options, loadId),
     verifyRun: async (writeRecords) => {

@@ -86,7 +86,7 @@ export class KeyWrites {
       }
       return keyBytes(key, engine);
     });
-    checkCount('keys', own.length, engine.keysMax ?? own.length, engine.countReason);
+    checkCount('keys', own.length, engine.keysMax ?? own.length);
     const operations = own.map((key) => ({ kind: 'delete', span: spanOfKey(key) }) as const);
     return this.#write('deleteMany', operations, call, deletionOf);
   }
@@ -125,7 +125,7 @@ export class KeyWrites {
     const engine = this.#engine;
     const values = lastValues(entries, engine);
     const call = checkOption(engine.options.expiring, '', options);
-    checkCount('writes', values.size, engine.keysMax ?? values.size, engine.countReason);
+    checkCount('writes', values.size, engine.keysMax ?? values.size);
     let bytes = 0;
     const operations: StoreOperation[] = [];
     values.forEach((value, key) => {

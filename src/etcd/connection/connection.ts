@@ -117,11 +117,12 @@ export class Connection {
    * Sends a request and resolves to its response, retrying until the call's timeout.
    *
    * `write` records the attempts and says whether a retry is safe. Omit it for reads, and for
-   * requests whose effect does not matter.
+   * requests whose effect does not matter. If `given` is a function, it is called once, just before
+   * the first attempt is sent.
    */
   async call<Method extends MethodName>(
     method: Method,
-    request: RequestOf<Method>,
+    given: RequestOf<Method> | (() => RequestOf<Method>),
     call: CheckedCall,
     write?: WriteAttempts,
   ): Promise<ResponseOf<Method>> {
@@ -129,6 +130,7 @@ export class Connection {
     const endMs = this.clock.nowMs() + call.timeoutMs;
     const isRepeatable = write?.isRepeatable ?? true;
     let last: RaftError | undefined;
+    let request: RequestOf<Method> | undefined;
     for (let attempts = 0; ; attempts += 1) {
       let member = await this.#memberFor(method, call, endMs);
       // A slot is one of the `requestsMax` places for requests in flight. Two kinds of request need
@@ -151,6 +153,7 @@ export class Connection {
         const restMs = isReady ? leftMs : Math.min(leftMs, Math.max(1, endMs - this.clock.nowMs()));
         const timeoutMs = isRepeatable ? Math.min(restMs, attemptLimitMs) : restMs;
         const { before } = this.restores;
+        request ??= typeof given === 'function' ? given() : given;
         isSent = true;
         write?.sent();
         const response = await member.call(method, request, { timeoutMs, signal });
@@ -225,6 +228,11 @@ export class Connection {
       await sleep(this.clock, pausesMs.at(-1) ?? 0, { signal });
       await sleep(this.clock, checkCall.timeoutMs, { signal, until: checked });
     }
+  }
+
+  /** Creates the error for a call that timed out while it waited for the request of another. */
+  timeoutError(call: CheckedCall): RaftError {
+    return this.#noMemberError(call, 0, undefined);
   }
 
   /** Starts the shutdown: calls reject with `RAFT_STOPPED`, except those that clean up leases. */

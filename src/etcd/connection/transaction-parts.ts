@@ -14,6 +14,15 @@ import type { Outgoing } from '../protobuf/messages.js';
  */
 export const operationsMax = 128;
 
+/**
+ * Returns how many comparisons fit into a transaction that has an idempotency key and this many
+ * writes. The key takes one comparison. If the writes leave no space for its put, they are nested in
+ * groups of at least two, which takes two more (`withIdempotencyKey`).
+ */
+export function conditionsBeside(writes: number): number {
+  return operationsMax - (writes < operationsMax ? 1 : 3);
+}
+
 /** A store operation, or an operation that only the etcd engine uses. */
 export type EtcdOperation =
   | StoreOperation
@@ -84,6 +93,12 @@ export interface EtcdTransaction {
   readonly compare: readonly Outgoing<'Compare'>[];
   readonly success: readonly Outgoing<'RequestOp'>[];
   readonly failure: readonly Outgoing<'RequestOp'>[];
+}
+
+/** Returns how many puts and deletes `writesOf` builds for an operation. */
+export function writeCountOf(one: EtcdOperation): number {
+  if (one.kind === 'pieces') return one.spans.length;
+  return Number(['set', 'delete', 'increment', 'expire'].includes(one.kind));
 }
 
 /** Builds the success branch of a transaction: the puts and deletes for these operations. */

@@ -22,6 +22,7 @@ import { createdAt } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { withAttempts } from '../writes/attempts.js';
+import { isIdempotencyStem } from '../writes/idempotency-key-use.js';
 import type { Writer } from '../writes/writer.js';
 import { HeldLock } from './held-lock.js';
 import { lockKeysIn, partsOf, type RangeReader, retryOnCompaction } from './lock-keys.js';
@@ -119,7 +120,7 @@ export class EtcdLocks {
       const name = partsOf(key).stem.toString('latin1', start);
       const queue = queues.get(name);
       if (queue) queue.waiters += 1;
-      else if (name !== '') queues.set(name, { token, waiters: 0 });
+      else if (name !== '' && !isIdempotencyStem(name)) queues.set(name, { token, waiters: 0 });
     }
     return [...queues]
       .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -84,7 +84,7 @@ function unknowableSettle(reason: unknown, isRepeatable: boolean): Settle {
   const code = isRaftError(reason) ? reason.code : 'RAFT_STOPPED';
   const advice = isRepeatable
     ? 'It is safe to retry the call.'
-    : 'To make that possible for future writes, open the store with exactlyOnce: true.';
+    : 'To make that possible for future writes, open the store without exactlyOnce: false.';
   return async () => {
     const details = { outcome: 'unknown' } as const;
     throw new RaftError(

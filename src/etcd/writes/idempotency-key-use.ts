@@ -8,22 +8,27 @@
  *
  * An attempt that got no response may still arrive at etcd later. A key may therefore be reused
  * only when no attempt that uses it can be applied any more. That is the case if etcd has responded
- * to all attempts, or if the key has changed. Otherwise `settle` fences off the write by storing
- * the value "claimed" in the key, provided it is still unchanged. After that, the write can never
- * be applied.
+ * to all attempts, or if the key has changed. Otherwise `settle` fences off the write by rewriting
+ * the key, provided it is still unchanged. After that, the write can never be applied. The fence
+ * also writes a second key, which tells it apart from the write if its own response is lost.
+ *
+ * Both keys have the form of lock keys (`locks/lock-keys.ts`). They lie in the ranges of any store
+ * whose `prefix` is shorter, and that form makes such a store hide them and never delete them.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { failureOf } from '../../api/write-outcome.js';
-import { RaftError, type Settled } from '../../base/errors.js';
+import { isRaftError, RaftError, type Settled } from '../../base/errors.js';
 import type { Connection } from '../connection/connection.js';
 import { revisionIs } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { EtcdLease } from '../leases/lease.js';
-import type { Received } from '../protobuf/messages.js';
+import type { KeyValue } from '../locks/lock-keys.js';
 import type { WriteAttempts } from './attempts.js';
 
 export interface IdempotencyKey {
   readonly key: Uint8Array;
+  /** Has the same revision as `key` if that was last written by a fence. */
+  readonly fenceKey: Uint8Array;
   readonly session: IdempotencySession;
   /** The revision of the key's last use, or 0 before its first use. */
   readonly revision: number;
@@ -41,27 +46,36 @@ export interface IdempotencySession {
 }
 
 const settleCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
-/** The value that marks a key whose write was not applied and never will be. */
-const fenceValue = Buffer.from('claimed');
 const notDone: Settled = { done: false, revision: undefined };
+
+/** Returns the name of a session's key, which follows the reserved bytes of `KeySpace`. */
+export function idempotencyKeyName(kind: 'key' | 'fence', count: number, lease: string): string {
+  return `${count}${kind === 'fence' ? '-fence' : ''}/${lease}`;
+}
+
+/** Whether the Latin-1 name of a lock really belongs to an idempotency key of another store. */
+export function isIdempotencyStem(name: string): boolean {
+  return /\xff{3}\d+(?:-fence)?$/.test(name);
+}
 
 export class IdempotencyKeyUse {
   readonly #connection: Connection;
-  readonly #idempotencyKey: IdempotencyKey;
+  readonly idempotencyKey: IdempotencyKey;
   readonly #attempts: WriteAttempts;
   /** Kept once it has resolved, because the key is then reused and reflects other writes. */
   #settling: Promise<Settled> | undefined;
+  /** Whether a fence was sent, so that a changed key no longer proves that the write was applied. */
+  #hasFenced = false;
 
   constructor(connection: Connection, idempotencyKey: IdempotencyKey, attempts: WriteAttempts) {
     this.#connection = connection;
-    this.#idempotencyKey = idempotencyKey;
+    this.idempotencyKey = idempotencyKey;
     this.#attempts = attempts;
   }
 
   /** Makes the key available to the next write. `revision` is its current revision in etcd. */
   free(revision: number): void {
-    const { key, session } = this.#idempotencyKey;
-    session.free.push({ key, session, revision });
+    this.idempotencyKey.session.free.push({ ...this.idempotencyKey, revision });
   }
 
   /**
@@ -77,44 +91,60 @@ export class IdempotencyKeyUse {
     return this.#settling;
   }
 
+  /** Resolves when the write can no longer be applied, even if its outcome stays unknown. */
+  async fence(): Promise<void> {
+    try {
+      await this.settle();
+    } catch (error) {
+      if (isRaftError(error, 'RAFT_SESSION_EXPIRED')) return;
+      if (etcdErrorIn(error) !== 'full') throw error;
+      // A full etcd rejects the fence, and would accept the write once it has space again. It does
+      // revoke leases, and the write fails without the lease of its key.
+      await this.idempotencyKey.session.lease.close();
+    }
+  }
+
   /** Whether the key's lease still exists in etcd. */
   async isAlive(call: CheckedCall): Promise<boolean> {
-    const { id } = this.#idempotencyKey.session.lease;
+    const { id } = this.idempotencyKey.session.lease;
     return (await this.#connection.call('leaseTimeToLive', { id }, call)).ttl > 0;
   }
 
   async #determineOutcome(remaining: () => CheckedCall): Promise<Settled> {
-    const { key, session, revision } = this.#idempotencyKey;
-    // Read first, because a full etcd would reject the fencing write.
-    const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
-    if ((found?.modRevision ?? 0) !== revision) return this.#outcomeFrom(found);
-    if (!this.#attempts.mayStillArrive) {
-      // A key that expired with its lease looks the same as one that was never set.
-      if (found === undefined && !(await this.isAlive(remaining()))) throw keysExpiredError();
-      this.free(revision);
-      return notDone;
+    const { key, fenceKey, session, revision } = this.idempotencyKey;
+    if (!this.#hasFenced) {
+      // Read first, because a full etcd would reject the fencing write.
+      const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
+      if ((found?.modRevision ?? 0) !== revision) return this.#outcomeFrom(found);
+      if (!this.#attempts.mayStillArrive) {
+        // A key that expired with its lease looks the same as one that was never set.
+        if (found === undefined && !(await this.isAlive(remaining()))) throw keysExpiredError();
+        this.free(revision);
+        return notDone;
+      }
     }
+    this.#hasFenced = true;
     const request = {
       compare: [revisionIs(key, revision)],
-      success: [{ put: { key, value: fenceValue, lease: session.lease.id } }],
-      failure: [{ range: { key } }],
+      success: [key, fenceKey].map((one) => ({ put: { key: one, lease: session.lease.id } })),
+      failure: [key, fenceKey].map((one) => ({ range: { key: one } })),
     };
     const { succeeded, responses, header } = await this.#connection.call(
       'txn',
       request,
       remaining(),
     );
-    if (!succeeded) return this.#outcomeFrom(responses[0]?.range?.kvs[0]);
+    if (!succeeded) return this.#outcomeFrom(...responses.map(({ range }) => range?.kvs[0]));
     this.free(header?.revision ?? 0);
     return notDone;
   }
 
-  /** Derives the outcome from a key that has changed since its last use. */
-  #outcomeFrom(found: Received<'KeyValue'> | undefined): Settled {
-    if (found === undefined || found.modRevision <= this.#idempotencyKey.revision)
-      throw keysExpiredError();
-    this.free(found.modRevision);
-    return fenceValue.equals(found.value) ? notDone : { done: true, revision: found.modRevision };
+  /** Derives the outcome from a key that has changed since its last use, and from its fence key. */
+  #outcomeFrom(found?: KeyValue, fence?: KeyValue): Settled {
+    const revision = found?.modRevision ?? 0;
+    if (revision <= this.idempotencyKey.revision) throw keysExpiredError();
+    this.free(revision);
+    return fence?.modRevision === revision ? notDone : { done: true, revision };
   }
 }
 

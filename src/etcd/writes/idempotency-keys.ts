@@ -1,9 +1,9 @@
 /**
  * Implements exactly-once writes on etcd: a write is applied at most once, no matter how often it
- * is sent, and never after a later write of the same store. This covers the keys of the adapters
- * and the cache (`api/late-writes.ts`), and with the `exactlyOnce` option all keys. etcd does not
- * deduplicate requests, so a write that is resent after a lost response could otherwise be applied
- * twice.
+ * is sent, and never after a later write of the same store. This covers all keys, or with
+ * `exactlyOnce: false` only those of the adapters and the cache (`api/late-writes.ts`). etcd does
+ * not deduplicate requests, so a write that is resent after a lost response could otherwise be
+ * applied twice.
  *
  * Each write also sets a hidden idempotency key, which no other write in flight uses. The
  * transaction requires this key to be unchanged since its last use:
@@ -15,29 +15,30 @@
  * The keys are pooled and reused, and all of them are attached to one lease. When the lease expires
  * they are deleted, and writes still in flight fail because the lease is gone.
  * `idempotency-key-use.ts` determines the outcome of a write that got no response, and frees its
- * key.
+ * key. `unsettled-writes.ts` delays later writes until then.
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import { LateWrites } from '../../api/late-writes.js';
-import { RaftError } from '../../base/errors.js';
+import { isRaftError } from '../../base/errors.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
-import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
 import {
+  conditionsBeside,
   type EtcdTransaction,
   operationsMax,
   revisionIs,
 } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
-import { EtcdLease, grantLease } from '../leases/lease.js';
+import { backgroundCall, EtcdLease, grantLease } from '../leases/lease.js';
 import type { Outgoing, Received } from '../protobuf/messages.js';
 import type { WriteAttempts } from './attempts.js';
 import {
   type IdempotencyKey,
   IdempotencyKeyUse,
   type IdempotencySession,
+  idempotencyKeyName,
 } from './idempotency-key-use.js';
+import { UnsettledWrites } from './unsettled-writes.js';
 
 /** How long the keys outlive an application that exits without closing its store. */
 const sessionTtlMs = 60_000;
@@ -67,9 +68,9 @@ export class IdempotencyKeys {
    * must fail.
    */
   readonly isRequired: boolean;
-  readonly #late = new LateWrites();
+  readonly #unsettled: UnsettledWrites;
   #session: IdempotencySession | undefined;
-  /** Resolves when the first lease request has finished, even if it failed. */
+  /** The running request for the session's lease. Also resolves if that times out. */
   #opening: Promise<void> | undefined;
 
   constructor(
@@ -81,11 +82,12 @@ export class IdempotencyKeys {
     this.#space = space;
     this.#isNeeded = needs === 'all' ? () => true : needs;
     this.isRequired = needs === 'all';
+    this.#unsettled = new UnsettledWrites(connection.clock);
   }
 
   /** Whether a put of this etcd key can be sent immediately and without an idempotency key. */
   isPlain(key: Uint8Array): boolean {
-    return this.#late.isEmpty && !this.#isNeeded(key);
+    return this.#unsettled.isEmpty && !this.#isNeeded(key);
   }
 
   /**
@@ -94,19 +96,14 @@ export class IdempotencyKeys {
    */
   covers({ compare, success, failure }: EtcdTransaction): boolean {
     const conditions = Math.max(compare.length, failure.length);
-    const conditionsMax = success.length < operationsMax ? operationsMax : operationsMax / 2;
-    const hasRoom = conditions < conditionsMax && success.length <= operationsMax;
+    const conditionsMax = conditionsBeside(success.length);
+    const hasRoom = conditions <= conditionsMax && success.length <= operationsMax;
     return (hasRoom || this.isRequired) && this.#needs(success);
   }
 
   /** Waits until no failed write that had an idempotency key can still be applied. */
   async settleEarlier(remaining: () => CheckedCall): Promise<void> {
-    if (this.#late.isEmpty) return;
-    const { signal, timeoutMs } = remaining();
-    const late = (): RaftError => unsettledError(timeoutMs);
-    const { clock } = this.#connection;
-    using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
-    await this.#late.settled(deadline.signal);
+    if (!this.#unsettled.isEmpty) await this.#unsettled.settled(remaining());
   }
 
   /**
@@ -120,12 +117,26 @@ export class IdempotencyKeys {
   ): Promise<WriteResponse> {
     attempts.isRepeatable = true;
     for (;;) {
-      const idempotencyKey = await this.#take(remaining());
+      const session = this.#session ?? (await this.#open(remaining()));
+      // The key is taken only when the request is about to be sent. etcd then holds as many keys as
+      // there are requests in flight, however many writes are waiting.
+      let use: IdempotencyKeyUse | undefined;
+      const request = (): EtcdTransaction => {
+        const taken = new IdempotencyKeyUse(this.#connection, this.#take(session), attempts);
+        const { key, revision } = taken.idempotencyKey;
+        use = taken;
+        attempts.settle = () => taken.settle();
+        return withIdempotencyKey(transaction, { key, revision, lease: session.lease.id });
+      };
+      const write = { transaction, remaining, attempts };
       try {
-        const response = await this.#writeWith(idempotencyKey, transaction, remaining, attempts);
+        const response = await this.#connection.call('txn', request, remaining(), attempts).then(
+          (received) => afterResponse(received, use as IdempotencyKeyUse, write),
+          (error) => (use ? this.#afterError(error, use, write) : Promise.reject(error)),
+        );
         if (response) return response;
       } catch (error) {
-        if (attempts.mayStillArrive && attempts.settle) this.#late.addSettle(attempts.settle);
+        if (use && attempts.mayStillArrive) this.#unsettled.add(use.fence.bind(use));
         throw error;
       }
     }
@@ -142,120 +153,125 @@ export class IdempotencyKeys {
     });
   }
 
-  async #take(call: CheckedCall): Promise<IdempotencyKey> {
-    const session = this.#session ?? (await this.#open(call));
+  #take(session: IdempotencySession): IdempotencyKey {
     const idempotencyKey = session.free.pop();
     if (idempotencyKey) return idempotencyKey;
     session.count += 1;
-    const key = this.#space.internalKey(`${session.lease.id}/${session.count}`);
-    return { key, session, revision: 0 };
+    const [key, fenceKey] = (['key', 'fence'] as const).map((kind) =>
+      this.#space.internalKey(idempotencyKeyName(kind, session.count, session.lease.id)),
+    ) as [Uint8Array, Uint8Array];
+    return { key, fenceKey, session, revision: 0 };
   }
 
   /**
-   * Obtains the session's lease. The first write requests it, with its own signal and timeout, so
-   * that request may fail or hang. Every other write therefore waits for at most half of its own
-   * timeout, and then requests a lease itself if there still is none. Unused leases expire.
+   * Waits for the session's lease. All writes share one request for it, which has its own timeout,
+   * because the write that has waited longest may have too little time left for a response.
    */
   async #open(call: CheckedCall): Promise<IdempotencySession> {
-    const until = this.#opening;
-    if (until === undefined) {
-      const granting = this.#grant(call);
-      this.#opening = Promise.allSettled([granting]).then(() => {
-        this.#opening = undefined;
-      });
-      return await granting;
-    }
-    const { signal, timeoutMs } = call;
-    const remaining = this.#connection.remainderOf(call);
-    await sleep(this.#connection.clock, timeoutMs / 2, signal ? { signal, until } : { until });
-    return this.#session ?? (await this.#grant(remaining()));
-  }
-
-  async #grant(call: CheckedCall): Promise<IdempotencySession> {
-    const ttlMs = this.#connection.retry ? retrySessionTtlMs : sessionTtlMs;
-    const grant = await grantLease(this.#connection, { ...call, ttlMs });
-    if (this.#session) return this.#session;
-    const lease = new EtcdLease(this.#connection, grant);
-    // Drop a lost session without revoking its lease. The lease may still exist, and writes in
-    // flight may still use it.
-    lease.signal.addEventListener('abort', () => {
-      this.#session = undefined;
+    const connection = this.#connection;
+    using deadline = new CallDeadline({
+      clock: connection.clock,
+      signals: [call.signal],
+      timeoutMs: call.timeoutMs,
+      late: () => connection.timeoutError(call),
     });
-    this.#session = { lease, free: [], count: 0 };
+    while (this.#session === undefined) {
+      deadline.throwIfReached();
+      this.#opening ??= this.#grant();
+      await deadline.race(this.#opening);
+    }
     return this.#session;
   }
 
+  async #grant(): Promise<void> {
+    const ttlMs = this.#connection.retry ? retrySessionTtlMs : sessionTtlMs;
+    try {
+      const grant = await grantLease(this.#connection, { ...backgroundCall, ttlMs });
+      const lease = new EtcdLease(this.#connection, grant);
+      // Drop a lost session without revoking its lease. The lease may still exist, and writes in
+      // flight may still use it.
+      lease.signal.addEventListener('abort', () => {
+        this.#session = undefined;
+      });
+      this.#session = { lease, free: [], count: 0 };
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_TIMEOUT')) throw error;
+    } finally {
+      this.#opening = undefined;
+    }
+  }
+
   /**
-   * Sends the transaction with one idempotency key. Resolves to `undefined` if nothing was applied
+   * Handles the failure of a request that was sent. Resolves to `undefined` if nothing was applied
    * and the key has become unusable, so that the caller tries another.
    */
-  async #writeWith(
-    idempotencyKey: IdempotencyKey,
-    transaction: EtcdTransaction,
-    remaining: () => CheckedCall,
-    attempts: WriteAttempts,
+  async #afterError(
+    error: unknown,
+    use: IdempotencyKeyUse,
+    { remaining, attempts }: KeyedWrite,
   ): Promise<WriteResponse | undefined> {
-    const { key, session } = idempotencyKey;
-    const mark = { key, revision: idempotencyKey.revision, lease: session.lease.id };
-    const request = withIdempotencyKey(transaction, mark);
-    const isFull = transaction.success.length === operationsMax;
-    const use = new IdempotencyKeyUse(this.#connection, idempotencyKey, attempts);
-    attempts.settle = () => use.settle();
-    let response: Received<'TxnResponse'>;
-    try {
-      response = await this.#connection.call('txn', request, remaining(), attempts);
-    } catch (error) {
-      if (attempts.isInDoubt) {
-        const mayContinue = this.#connection.retry || attempts.outlastsLeases;
-        if (!mayContinue || etcdErrorIn(error) !== 'leaseNotFound') throw error;
-        // The lease of one of the written keys expired while the write was being retried.
-        const { revision } = await use.settle(remaining());
-        if (revision) return { succeeded: true, revision, responses: undefined };
-        attempts.notDone();
-        throw error;
-      }
-      use.free(idempotencyKey.revision);
-      if (etcdErrorIn(error) !== 'leaseNotFound' || (await use.isAlive(remaining()))) throw error;
+    const { session, revision: unchanged } = use.idempotencyKey;
+    if (!attempts.isInDoubt) use.free(unchanged);
+    if (etcdErrorIn(error) !== 'leaseNotFound') throw error;
+    const mustSettle = attempts.isInDoubt && (this.#connection.retry || attempts.outlastsLeases);
+    if (!mustSettle && (await use.isAlive(remaining()))) throw error;
+    if (!attempts.isInDoubt) {
       // The session's lease is already gone in etcd.
       session.lease.close().catch(() => undefined);
       return undefined;
     }
-    const { succeeded, responses } = response;
-    const revision = response.header?.revision ?? 0;
-    if (succeeded) {
-      use.free(revision);
-      const own = isFull ? responses.flatMap(({ txn }) => txn?.responses ?? []) : responses;
-      return { succeeded, revision, responses: own };
-    }
-    const found = responses[0]?.range?.kvs[0];
-    const foundRevision = found?.modRevision ?? 0;
-    if (foundRevision > idempotencyKey.revision) {
-      // An earlier attempt was applied, or a proxy sent this one twice.
-      use.free(foundRevision);
-      return { succeeded: true, revision: foundRevision, responses: undefined };
-    }
-    attempts.ended('none');
-    if (attempts.isInDoubt) {
-      // An earlier attempt may still arrive and find that the conditions hold.
-      const settled = await use.settle(remaining());
-      if (settled.revision)
-        return { succeeded: true, revision: settled.revision, responses: undefined };
-    } else if (foundRevision < idempotencyKey.revision) {
-      // The lease has expired or etcd was restored, so the other free keys are stale too.
-      session.free.length = 0;
-      return undefined;
-    } else {
-      use.free(idempotencyKey.revision);
-    }
-    return { succeeded, revision, responses: responses.slice(1) };
+    // A lease expired while the write was being retried. If it was the session's, `settle` rejects.
+    const { revision } = await use.settle(remaining());
+    if (revision) return { succeeded: true, revision, responses: undefined };
+    attempts.notDone();
+    throw error;
   }
 }
 
-function unsettledError(timeoutMs: number): RaftError {
-  const message =
-    `The call timed out after ${timeoutMs} ms and was never sent, because etcd has not confirmed ` +
-    'the outcome of an earlier write. Check that etcd is reachable and not overloaded.';
-  return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
+interface KeyedWrite {
+  readonly transaction: EtcdTransaction;
+  readonly remaining: () => CheckedCall;
+  readonly attempts: WriteAttempts;
+}
+
+/**
+ * Derives the result of a write from etcd's response. Resolves to `undefined` if nothing was applied
+ * and the key has become unusable, so that the caller tries another.
+ */
+async function afterResponse(
+  { succeeded, responses, header }: Received<'TxnResponse'>,
+  use: IdempotencyKeyUse,
+  { transaction, remaining, attempts }: KeyedWrite,
+): Promise<WriteResponse | undefined> {
+  const { idempotencyKey } = use;
+  const revision = header?.revision ?? 0;
+  if (succeeded) {
+    use.free(revision);
+    const isFull = transaction.success.length === operationsMax;
+    const own = isFull ? responses.flatMap(({ txn }) => txn?.responses ?? []) : responses;
+    return { succeeded, revision, responses: own };
+  }
+  const found = responses[0]?.range?.kvs[0];
+  const foundRevision = found?.modRevision ?? 0;
+  if (foundRevision > idempotencyKey.revision) {
+    // An earlier attempt was applied, or a proxy sent this one twice.
+    use.free(foundRevision);
+    return { succeeded: true, revision: foundRevision, responses: undefined };
+  }
+  attempts.ended('none');
+  if (attempts.isInDoubt) {
+    // An earlier attempt may still arrive and find that the conditions hold.
+    const settled = await use.settle(remaining());
+    if (settled.revision)
+      return { succeeded: true, revision: settled.revision, responses: undefined };
+  } else if (foundRevision < idempotencyKey.revision) {
+    // The lease has expired or etcd was restored, so the other free keys are stale too.
+    idempotencyKey.session.free.length = 0;
+    return undefined;
+  } else {
+    use.free(idempotencyKey.revision);
+  }
+  return { succeeded, revision, responses: responses.slice(1) };
 }
 
 /** Makes a transaction require that the idempotency key is at `revision`, and write that key. */
@@ -263,13 +279,17 @@ export function withIdempotencyKey(
   { compare, success, failure }: EtcdTransaction,
   { key, revision, lease }: { key: Uint8Array; revision: number; lease: string },
 ): EtcdTransaction {
-  // If the writes already reach etcd's operation limit, split them into two nested transactions to
-  // leave space for the key's put. etcd applies the limit to each of them separately, reduced by
-  // the size of the outer transaction.
-  const half = operationsMax / 2;
-  const isFull = success.length === operationsMax;
-  const halves = isFull ? [success.slice(0, half), success.slice(half)] : undefined;
-  const writes = halves?.map((one) => ({ txn: { success: one } })) ?? success;
+  let writes = success;
+  if (success.length === operationsMax) {
+    // The writes already reach etcd's operation limit, so they move into nested transactions to
+    // leave space for the key's put. etcd applies the limit to each of those separately, reduced by
+    // the longest list of the outer transaction.
+    const outer = 1 + Math.max(compare.length, failure.length);
+    const size = Math.max(1, Math.min(operationsMax / 2, operationsMax - outer));
+    writes = Array.from({ length: Math.ceil(operationsMax / size) }, (_, at) => {
+      return { txn: { success: success.slice(at * size, (at + 1) * size) } };
+    });
+  }
   return {
     compare: [revisionIs(key, revision), ...compare],
     success: [...writes, { put: { key, lease } }],

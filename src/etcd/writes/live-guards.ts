@@ -8,7 +8,11 @@
  * or is too large to include the comparisons and has to check for due keys first.
  */
 import { bytesOfWrite } from '../../api/write-limits.js';
-import { type EtcdOperation, operationsMax } from '../connection/transaction-parts.js';
+import {
+  conditionsBeside,
+  type EtcdOperation,
+  writeCountOf,
+} from '../connection/transaction-parts.js';
 import { type EtcdSpan, isOneKey, type KeySpace, nameOf } from '../key-space.js';
 import type { Expiry } from '../leases/expiry.js';
 import type { Outgoing } from '../protobuf/messages.js';
@@ -40,11 +44,8 @@ export class LiveGuards {
     this.#spans = spansOf(write);
     const sizeOf = (one: EtcdOperation): number => (one.kind === 'pieces' ? 0 : bytesOfWrite(one));
     const isLarge = operations.reduce((sum, one) => sum + sizeOf(one), 0) > largeBytes;
-    // If the writes already reach etcd's operation limit, recording an idempotency key needs nested
-    // transactions, which leaves space for only half as many comparisons.
-    const isFull =
-      operations.filter((one) => 'value' in one || one.kind === 'delete').length >= operationsMax;
-    this.#comparisonsMax = isLarge ? 0 : operationsMax / (isFull ? 2 : 1);
+    const writes = operations.reduce((sum, one) => sum + writeCountOf(one), 0);
+    this.#comparisonsMax = isLarge ? 0 : conditionsBeside(writes);
   }
 
   /** The comparisons to add to the next attempt. */
@@ -58,7 +59,7 @@ export class LiveGuards {
    */
   fitBeside(count: number): boolean {
     const { length } = this.#spans;
-    return length === 0 || length + count < this.#comparisonsMax;
+    return length === 0 || length + count <= this.#comparisonsMax;
   }
 
   /** Deletes the due keys, after which no comparisons are needed. */

@@ -42,14 +42,15 @@ export function openSimulated(
 ): OpenedStore {
   bed.assertRunning();
   const given: Given = typeof options === 'string' ? {} : Object(options);
-  const asked = settingsOf(bed, thread, given);
+  const isEtcd = typeof target === 'string' && isAddress(target);
+  const asked = settingsOf(bed, thread, given, { isEtcd });
   const { locations } = bed.stores;
   const open = (cluster: StoreCluster, etcd = requestedEtcd(bed.setup, asked)): OpenedStore => {
     // The calls of the test function always wait until the cluster responds.
     const settings = { ...(thread === bed.test ? thread.settings : asked), cluster, etcd };
     return { store: trackedStore(bed, thread, settings), settings };
   };
-  if (typeof target === 'string' && isAddress(target)) {
+  if (isEtcd) {
     const addresses = membersOfUrl(target);
     const exactlyOnce = asked.retry || asked.exactlyOnce;
     const etcd = { ...resolveEtcdOptions(given), addresses, exactlyOnce };
@@ -74,7 +75,12 @@ export function openSimulated(
 }
 
 /** Validates the options that affect how calls complete, and checks the codec. */
-function settingsOf(bed: TestBed, thread: SimThread, given: Given): StoreSettings {
+function settingsOf(
+  bed: TestBed,
+  thread: SimThread,
+  given: Given,
+  { isEtcd }: { readonly isEtcd: boolean },
+): StoreSettings {
   const { codec } = bed.setup;
   if (given['codec'] !== undefined && given['codec'] !== codec) {
     const message =
@@ -82,11 +88,12 @@ function settingsOf(bed: TestBed, thread: SimThread, given: Given): StoreSetting
       'Pass the same codec to simulate().';
     throw optionError('codec', message);
   }
-  const defaults = thread === bed.test ? bed.setup : thread.settings;
+  const defaults = thread === bed.test ? bed.setup.storeDefaults : thread.settings;
+  const isExact = isEtcd ? (bed.setup.exactlyOnce ?? true) : defaults.exactlyOnce;
   const { retry, exactlyOnce, requestTimeoutMs = defaults.requestTimeoutMs } = given;
   const settings = {
     retry: checkOption(flag(defaults.retry), 'retry', retry),
-    exactlyOnce: checkOption(flag(defaults.exactlyOnce), 'exactlyOnce', exactlyOnce),
+    exactlyOnce: checkOption(flag(isExact), 'exactlyOnce', exactlyOnce),
     requestTimeoutMs: checkOption(
       clusterOptions.requestTimeoutMs as Option<number>,
       'requestTimeoutMs',
@@ -94,7 +101,7 @@ function settingsOf(bed: TestBed, thread: SimThread, given: Given): StoreSetting
     ),
   };
   // These options suggest that the application targets etcd, which enables the etcd-only faults.
-  if (retry || exactlyOnce) bed.isOnEtcd = true;
+  if (retry || exactlyOnce !== undefined) bed.isOnEtcd = true;
   if (thread !== bed.test) bed.limits.recordTimeout(settings.requestTimeoutMs);
   return settings;
 }

@@ -68,10 +68,11 @@ export interface SimulateOptions {
    */
   readonly retry?: boolean;
   /**
-   * Whether simulated clients can always find out if a write was applied. Without this option, a
-   * simulated connection loss during a write leaves the outcome unknown, as it does for a store
-   * that is backed by an etcd server. This sets the `exactlyOnce` option of `openStore` for each
-   * store that `sim.run()` provides. Default: false.
+   * Whether simulated clients can always find out if a write was applied. This sets the
+   * `exactlyOnce` option of `openStore` for each simulated store. With `false`, the fault
+   * `connection-loss` can leave the outcome of a write unknown, as it does for such a store on an
+   * etcd server. Default: true, as on etcd. If `faults` names `connection-loss` itself, the default
+   * is false for the stores that have no `etcd://` address.
    */
   readonly exactlyOnce?: boolean;
   /** The number of nodes in the simulated cluster. From 1 to 9. Default: 3. */
@@ -138,7 +139,8 @@ export interface SimulateOptions {
 interface CheckedOptions
   extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
     Required<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'printCoverage'>>,
-    Required<Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'faultsExcept'>> {
+    Required<Pick<SimulateOptions, 'retry' | 'faultsExcept'>> {
+  readonly exactlyOnce: boolean | undefined;
   readonly seed: number | undefined;
   readonly checkRepeat: boolean | undefined;
   readonly faults: readonly (FaultName | FaultGroup)[];
@@ -157,6 +159,10 @@ export interface SimulateSettings extends CheckedOptions {
    * The subset of `faults` that stays disabled until the application shows that it targets etcd.
    */
   readonly faultsIfOnEtcd: readonly FaultName[];
+  /** The options of the stores that `sim.run` provides. */
+  readonly storeDefaults: Required<
+    Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'requestTimeoutMs'>
+  >;
 }
 
 /** Like `oneOf`, but suggests the closest name for an unknown fault. */
@@ -194,7 +200,7 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   faults,
   faultsExcept: { ...listOf(faultOption(['etcd', ...faultNames]), 'fault names'), default: [] },
   retry: flag(false),
-  exactlyOnce: flag(false),
+  exactlyOnce: { ...optional(flag(true)), defaultInWords: 'true' },
   size: clusterSize,
   requestTimeoutMs: clusterOptions.requestTimeoutMs as Option<number>,
   codec: codecOption,
@@ -221,6 +227,12 @@ export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
     ...settings,
     faults: drawn,
     faultsIfOnEtcd: drawn.filter((name) => isEtcdFault(name) && !requested.includes(name)),
+    storeDefaults: {
+      retry: settings.retry,
+      // This fault can affect only a store without `exactlyOnce`.
+      exactlyOnce: settings.exactlyOnce ?? !settings.faults.includes('connection-loss'),
+      requestTimeoutMs: settings.requestTimeoutMs,
+    },
     seed,
     checkRepeat: settings.checkRepeat ?? seed === undefined,
   };

@@ -205,7 +205,8 @@ function assertReached({ faults: enabled }: SimulationSetup, report: SimulationR
     calls.length === 0
       ? 'The test made no store call. Run your code with sim.run() and await it'
       : "The enabled faults do not apply to the test's calls. Client faults need sim.run(), and " +
-        "'lost-reply' needs a write. Enable more faults or run more seeds";
+        "'lost-reply' needs a write. 'connection-loss' needs a store with exactlyOnce: false. " +
+        'Enable more faults or run more seeds';
   const text =
     `No random fault reached a store call in ${counted(report.seeds, 'seed')}, so the test proves ` +
     `nothing about faults. ${why}, or pass faults: 'none' if the test needs no random faults.`;

@@ -188,7 +188,7 @@ export class TestBed implements ThreadHost, StoreCluster {
 
   constructor(setup: SimulationSetup, { seed, pace, keeps }: RunSetup) {
     this.setup = setup;
-    this.isOnEtcd = setup.retry || setup.exactlyOnce;
+    this.isOnEtcd = setup.retry || setup.exactlyOnce !== undefined;
     this.isTraced = keeps !== undefined;
     this.features = new Features(this, seed);
     const { size, requestTimeoutMs } = setup;
@@ -285,11 +285,7 @@ export class TestBed implements ThreadHost, StoreCluster {
       );
     }
     this.#countClient();
-    const { retry, exactlyOnce, requestTimeoutMs } = this.setup;
-    const thread = this.#add(
-      name,
-      this.stores.withMainLimits({ retry, exactlyOnce, requestTimeoutMs }),
-    );
+    const thread = this.#add(name, this.stores.withMainLimits(this.setup.storeDefaults));
     if (known !== undefined) thread.takeOverFrom(known);
     this.named.set(name, thread);
     return thread;

@@ -158,18 +158,19 @@ export function testAtomic(fact: Fact): void {
     async (t, stage) => {
       const { store, supports } = stage;
       const names = Array.from({ length: supports.operationsMax + 1 }, (_, at) => `k${at}`);
-      const most = names.slice(1);
+      const { writesMax = supports.operationsMax } = supports;
+      const written = Array.from({ length: writesMax + 1 }, (_, at) => `k${at}`);
       const write = (list: readonly string[]): Atomic =>
         list.reduce((atomic, key) => atomic.set(key, 1), store.atomic());
       const check = (list: readonly string[]): Atomic =>
         list.reduce((atomic, key) => atomic.check({ key }), store.atomic());
 
-      t.is(await codeOf(() => write(names).commit()), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => write(written).commit()), 'RAFT_INVALID_OPTION');
       t.is(await codeOf(() => check(names).commit()), 'RAFT_INVALID_OPTION');
       t.is(await store.count(), 0);
-      t.true((await check(most).commit()).succeeded);
-      t.true((await write(most).commit()).succeeded);
-      t.is(await store.count(), supports.operationsMax);
+      t.true((await check(names.slice(1)).commit()).succeeded);
+      t.true((await write(written.slice(1)).commit()).succeeded);
+      t.is(await store.count(), writesMax);
     },
   );
 

@@ -22,8 +22,10 @@ export type Feature =
 
 /** The differences between implementations. */
 export interface Supports extends Readonly<Record<Feature, boolean>> {
-  /** The most checks, and the most writes, of one atomic write. */
+  /** The most checks of one atomic write. */
   readonly operationsMax: number;
+  /** The most writes of one atomic write. Default: `operationsMax`. */
+  readonly writesMax?: number;
   /** The shortest time that a key or a lease can live. */
   readonly ttlMsMin: number;
   /** The store's clock, which may be virtual. */

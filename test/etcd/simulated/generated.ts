@@ -11,7 +11,7 @@ import { etcdStage } from './stage.js';
 
 function drawOptions(prng: Prng): EtcdOptions {
   return {
-    ...prng.pick([{}, {}, { exactlyOnce: true }, { retry: true }]),
+    ...prng.pick([{}, {}, { exactlyOnce: false }, { retry: true }]),
     ...prng.pick([{}, { prefix: 'app/' }]),
     ...prng.pick([{}, {}, { separateLocks: true }]),
     ...prng.pick([{}, {}, { codec: 'json' }]),

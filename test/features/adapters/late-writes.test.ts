@@ -75,7 +75,8 @@ async function stage(t: ExecutionContext) {
   const members = await etcd();
   const relay = await Relay.before(t, members.addresses);
   stores += 1;
-  const options = { requestTimeoutMs: 60_000, prefix: `${stores}/` };
+  // The adapters must protect their writes even if the store does not.
+  const options = { requestTimeoutMs: 60_000, prefix: `${stores}/`, exactlyOnce: false };
   const [store, direct] = await Promise.all(
     [relay.url, urlOf(members)].map((url) => openStore(url, options)),
   );
@@ -219,7 +220,7 @@ withEtcd(
 );
 
 withEtcd(
-  'on etcd, a plain store.set() still takes a single Put request, even if an adapter uses the same store',
+  'on etcd without exactlyOnce, a store.set() takes a single Put request, even if an adapter uses the same store',
   async (t) => {
     const { relay, store } = await stage(t);
     await new KeyvStore(store).set('a', '1');
@@ -235,7 +236,7 @@ test('under simulated connection losses, a failed adapter write is never applied
   let failures = 0;
   await simulate({ seeds: 20, faults: ['connection-loss'], shrink: false }, (sim) =>
     sim.run('app', async () => {
-      const keyv = new KeyvStore(await openStore('etcd://etcd'));
+      const keyv = new KeyvStore(await openStore('etcd://etcd', { exactlyOnce: false }));
       for (let at = 0; at < 20; at += 1) {
         await keyv.set(`${at}`, '1').catch(() => (failures += 1));
         for (let tries = 0; tries < 20; tries += 1) {

@@ -69,8 +69,8 @@ soakWithEtcd(
   'a store on etcd reports correct outcomes, with and without exactlyOnce',
   async (t) => {
     const url = urlOf(await etcd());
-    await using exact = await openEtcdStore(url, { exactlyOnce: true });
-    await using plain = await openEtcdStore(url);
+    await using exact = await openEtcdStore(url);
+    await using plain = await openEtcdStore(url, { exactlyOnce: false });
 
     await check(t, [exact, plain]);
   },

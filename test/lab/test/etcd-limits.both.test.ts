@@ -17,15 +17,15 @@ async function fill(store, count: number): Promise<void> {
   for (let at = 0; at < count; at += 100) await store.setMany(pairs(count).slice(at, at + 100));
 }
 
-/** Calls whose size is `n`, and the largest `n` that etcd accepts without `exactlyOnce`. */
+/** Calls whose size is `n`, and the largest `n` that etcd accepts with the default options. */
 const sizedCalls: Record<string, [most: number, (store, n: number) => Promise<unknown>]> = {
   setMany: [128, (store, n) => store.setMany(pairs(n))],
   'setMany with once': [127, (store, n) => store.setMany(pairs(n), { once: 'id' })],
   deleteMany: [128, (store, n) => store.deleteMany(keys(n))],
-  'deleteMany with once': [127, (store, n) => store.deleteMany(keys(n), { once: 'id' })],
+  'deleteMany with once': [126, (store, n) => store.deleteMany(keys(n), { once: 'id' })],
   writes: [128, (store, n) => store.transaction((tx) => void keys(n).map((key) => tx.set(key, 1)))],
   reads: [
-    128,
+    127,
     (store, n) =>
       store.transaction(async (tx) => {
         for (const key of keys(n)) await tx.get(key);
@@ -33,7 +33,7 @@ const sizedCalls: Record<string, [most: number, (store, n: number) => Promise<un
       }),
   ],
   'a range and one of its keys': [
-    127,
+    126,
     async (store, n) => {
       await fill(store, n);
       await store.transaction(async (tx) => {
@@ -43,7 +43,7 @@ const sizedCalls: Record<string, [most: number, (store, n: number) => Promise<un
     },
   ],
   'increments under a lock': [
-    127,
+    126,
     async (store, n) => {
       const write = store.atomic();
       for (const key of keys(n)) write.increment(key, 1);
@@ -69,7 +69,7 @@ const otherCalls: Record<string, [outcome: unknown, (store) => unknown]> = {
     },
   ],
   move: [
-    63,
+    62,
     async (store) => {
       await fill(store, 100);
       return (await store.atomic().move({ prefix: 'k', limit: 100 }, 'to/').commit()).moved.length;
@@ -121,7 +121,7 @@ const otherCalls: Record<string, [outcome: unknown, (store) => unknown]> = {
   peek: ['RAFT_TRY_GET', (store) => store.peek('k')],
   status: ['RAFT_WRONG_SERVER', (store) => store.status()],
   machine: ['undefined', (store) => typeof store.machine],
-  info: ['etcd 128', (store) => `${store.info().engine} ${store.info().operationsMax}`],
+  info: ['etcd 127', (store) => `${store.info().engine} ${store.info().operationsMax}`],
 };
 
 const cases: [title: string, outcome: unknown, (store) => unknown][] = [
@@ -166,17 +166,18 @@ test("a simulated store with an etcd address enforces etcd's limits on operation
   for (const [title, expected] of cases) t.is(outcomes[title].value, expected, title);
 });
 
-test("with retry, the error for too many operations explains why the limit is 127 instead of etcd's 128", async (t) => {
+test("the error for too many checks explains why the limit is 127 instead of etcd's 128", async (t) => {
   await byHand(async () => {
-    const store = await openStore('etcd://db', { retry: true });
-    const message = /at most 127.* \(etcd allows 128, and 'retry'/;
+    const store = await openStore('etcd://db');
+    const message = /at most 127.* \(etcd allows 128, and the store option 'exactlyOnce'/;
 
-    await t.throwsAsync(store.setMany(pairs(128) as never), { message });
-    await t.throwsAsync(sizedCalls['writes'][1](store, 128), { message });
+    const checks = keys(128).reduce((write, key) => write.check({ key }), store.atomic());
+    await t.throwsAsync(checks.commit(), { message });
+    await t.throwsAsync(sizedCalls['reads'][1](store, 128), { message });
   });
 });
 
-for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
+for (const options of [{}, { exactlyOnce: false }, { valueBytesMax: 2 ** 20 }]) {
   soakWithEtcd(
     `with the options ${JSON.stringify(options)}, simulated results and errors equal those of a real etcd`,
     async (t) => {
@@ -189,7 +190,8 @@ for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
 
 test("faults: ['etcd'] applies etcd's limits to every client, but retry or a single etcd fault does not", async (t) => {
   const occasions: [SimulateOptions, number][] = [
-    [{ faults: ['etcd'] }, 128],
+    [{ faults: ['etcd'] }, 127],
+    [{ faults: ['etcd'], exactlyOnce: false }, 128],
     [{ faults: ['etcd'], faultsExcept: ['clock-skew'], retry: true }, 127],
     [{ faults: ['slow-call'] }, 1_024],
     [{ retry: true }, 1_024],

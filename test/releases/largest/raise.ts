@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { EtcdMembers } from '../../../benchmarks/harness/etcd/etcd-members.js';
 import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.js';
 import { calls } from './calls.js';
-import { fits, ownCheckout, readSizes, sizesFile } from './sizes.js';
+import { columns, fits, ownCheckout, readSizes, sizesFile } from './sizes.js';
 
 /** The search stops at these sizes, because some calls have no limit. */
 const ceiling = { count: 5_000, bytes: 2 ** 24 };
@@ -32,19 +32,20 @@ using directory = new ScratchDirectory();
 const { signal } = new AbortController();
 const flags = ['--unsafe-no-fsync'];
 await using etcd = await EtcdMembers.start({ size: 1, flags, signal, directory: directory.path });
-for (const [column, url] of [undefined, `etcd://${etcd.addresses[0]}`].entries()) {
+for (const [column, { name: kind, isEtcd, options }] of columns.entries()) {
+  const url = isEtcd ? `etcd://${etcd.addresses[0]}` : undefined;
   const last = { count: 0, bytes: 0 };
   for (const name of Object.keys(calls)) {
     const unit = name.includes('bytes') ? 'bytes' : 'count';
     const slack = url && unit === 'bytes' ? etcdSlackBytes : 0;
-    sizes[name] ??= [0, 0];
+    sizes[name] ??= columns.map(() => 0);
     const low = sizes[name][column];
-    const isFit = (size: number) => fits({ checkout, url }, name, size + slack);
+    const isFit = (size: number) => fits({ checkout, url, options }, name, size + slack);
     last[unit] = await search(isFit, { low, high: ceiling[unit], guess: last[unit] });
     if (last[unit] === low) continue;
     sizes[name][column] = last[unit];
-    process.stdout.write(`${name}${url ? ' (etcd)' : ''}: from ${low} to ${last[unit]}\n`);
-    const lines = Object.entries(sizes).map(([key, both]) => `  "${key}": [${both.join(', ')}]`);
+    process.stdout.write(`${name} (${kind}): from ${low} to ${last[unit]}\n`);
+    const lines = Object.entries(sizes).map(([key, all]) => `  "${key}": [${all.join(', ')}]`);
     writeFileSync(sizesFile, `{\n${lines.join(',\n')}\n}\n`);
   }
 }

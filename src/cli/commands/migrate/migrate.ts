@@ -261,8 +261,7 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
   const { to, dryRun, replace } = flags;
   if (isAddress(to)) {
     checkEtcdUrl('--to', to);
-    // Enable `exactlyOnce`, so that the loss of an etcd member does not abort a long copy.
-    return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...rawBytes }));
+    return closing(await openEtcdStore(to, { ...given, ...rawBytes }));
   }
   const stored = clusterIn(to);
   const trial = { isRaw: true, onCopy: given };

@@ -1,6 +1,6 @@
 /**
  * The error for the `connection-loss` fault of `simulate`. It imitates what a write gets from the
- * etcd engine when its connection breaks and the store has neither `retry` nor `exactlyOnce`: an
+ * etcd engine when its connection breaks and the store has `exactlyOnce: false`: an
  * unknown outcome, and a `settle()` that can never determine whether the write took effect
  * (src/etcd/failure.ts).
  */
@@ -39,7 +39,7 @@ export function connectionError(
 ): RaftError {
   const key = typeof once === 'string' ? once : Object(once).key;
   const details = { outcome: 'unknown', ...(key !== undefined && { once: key }) } as const;
-  const advice = 'To get a definite outcome, open the store with retry: true or exactlyOnce: true.';
+  const advice = 'To get a definite outcome, set the option exactlyOnce to true.';
   let settles = 0;
   const settle = async (): Promise<never> => {
     settles += 1;

@@ -23,6 +23,7 @@ import { requestBytesMax } from '../../../etcd/plans/move-plan.js';
 import type { Outgoing } from '../../../etcd/protobuf/messages.js';
 import { encode } from '../../../etcd/protobuf/wire.js';
 import { Conditions } from '../../../etcd/writes/conditions.js';
+import { idempotencyKeyName } from '../../../etcd/writes/idempotency-key-use.js';
 import { withIdempotencyKey } from '../../../etcd/writes/idempotency-keys.js';
 import { checkComparisons } from '../../../etcd/writes/range-guards.js';
 import type { EtcdTarget } from './etcd-target.js';
@@ -40,8 +41,8 @@ export interface RequestContext {
   readonly etcd: EtcdTarget;
   readonly space: KeySpace;
   /**
-   * The maximum number of operations per commit. With `exactlyOnce`, this is one less than the
-   * server's limit, because recording the idempotency key takes an operation.
+   * The maximum number of checks per commit. With `exactlyOnce`, this is one less than the
+   * server's limit, because the idempotency key takes a check.
    */
   readonly operationsMax: number;
   readonly ranges: readonly GuardedRange[];
@@ -56,7 +57,7 @@ export function checkRequest(operations: readonly StoreOperation[], context: Req
   let request = requestOf(operations, context);
   if (ranges.length > 0) checkComparisons(request.compare.length, operationsMax);
   if (etcd.exactlyOnce && request.success.length > 0) {
-    const key = space.internalKey(`${lease}/1`);
+    const key = space.internalKey(idempotencyKeyName('key', 1, lease));
     request = withIdempotencyKey(request, { key, revision: 1, lease });
   }
   let refusal: string | undefined;
