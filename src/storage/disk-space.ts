@@ -343,7 +343,9 @@ export function makeSpaceToOpen(fs: FileSystem, { directory }: FileStorageOption
     if (hasSpace() || readIdentity(fs, directory)?.format === dataFormat) return;
     remove(join(directory, spareSegmentName));
     if (hasSpace() || listSnapshots(fs, directory).length < 2) return;
-    const sound = recoverState(fs, directory)?.snapshot.index ?? 0;
+    const state = recoverState(fs, directory);
+    // Keep the snapshot that the log names, because a newer one may not be durable yet.
+    const sound = Math.min(state?.snapshot.index ?? 0, state?.wal.bounds.snapshotIndex ?? 0);
     for (const name of listSnapshots(fs, directory)) {
       if (name.index < sound) remove(snapshotPath(directory, name));
     }

@@ -25,6 +25,7 @@ import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import { disposeOnError, type FileSystem, nodeFileSystem } from './file-system/file-system.js';
+import { assertSnapshotFollows } from './memory/memory-storage.js';
 import { logBytesMaxOf, type OpenedLog, openLog } from './open-log.js';
 import { readBack } from './read-back.js';
 import {
@@ -129,9 +130,8 @@ class FileStorage implements Storage {
         this.#syncNow();
       },
     });
-    const { wal, log, snapshotBytes, fallbackIndex } = this.#attempt('opening the directory', () =>
-      this.#openLog(),
-    );
+    const opened = this.#attempt('opening the directory', () => this.#openLog());
+    const { wal, log, snapshotBytes, fallbackIndex, replacesLog } = opened;
     this.#wal = wal;
     this.log = log;
     this.#snapshotBytes = snapshotBytes;
@@ -141,10 +141,12 @@ class FileStorage implements Storage {
       return this.#attempt('reading a snapshot', action);
     });
     if (this.log.snapshotIndex === wal.bounds.snapshotIndex) return;
-    // The newest snapshot was damaged and recovery fell back to an older one. Record that in the
-    // log.
+    // Recovery chose a different snapshot from the one that the log names. Record that in the log.
     disposeOnError(wal, () =>
-      this.#attempt('opening the directory', () => this.#logBounds({ continues: true })),
+      this.#attempt('opening the directory', () => {
+        if (replacesLog) wal.saveHardState(log.hardState);
+        this.#logBounds({ continues: !replacesLog });
+      }),
     );
   }
 
@@ -223,9 +225,16 @@ class FileStorage implements Storage {
       finish: () => {
         this.#assertUsable();
         if (writer.isAbandoned) return 'full';
-        if (name.index <= this.log.snapshotIndex) abandon();
-        else if (this.#runSnapshotStep(() => writer.finish()) === 'full') return 'full';
-        else this.#adopt(writer, name);
+        if (name.index <= this.log.snapshotIndex) {
+          abandon();
+          return 'ok';
+        }
+        // Recovery uses the snapshot as soon as it has its name, so it must be valid, and earlier
+        // changes must be durable.
+        assertSnapshotFollows(name, this.log.snapshotTerm);
+        this.#attempt(writingLog, () => this.#wal.sync());
+        if (this.#runSnapshotStep(() => writer.finish()) === 'full') return 'full';
+        this.#adopt(writer, name);
         return 'ok';
       },
       abandon,

@@ -17,6 +17,7 @@ import {
 import type { SnapshotName } from './storage.js';
 import { attempt, logLostError } from './storage-error.js';
 import { Wal } from './wal/wal.js';
+import type { RecoveryOptions } from './wal/wal-recovery.js';
 import { corruptionError, segmentPath } from './wal/wal-segment.js';
 
 export interface NodeContents {
@@ -34,8 +35,13 @@ export interface NodeContents {
  *
  * Throws `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_FAILED`.
  */
-export function readContents(fs: FileSystem, directory: string, identity: Identity): NodeContents {
-  const state = attempt('reading data', directory, () => recoverState(fs, directory));
+export function readContents(
+  fs: FileSystem,
+  directory: string,
+  identity: Identity,
+  options?: RecoveryOptions,
+): NodeContents {
+  const state = attempt('reading data', directory, () => recoverState(fs, directory, options));
   if (state === undefined) throw logLostError(directory);
   const { wal } = state;
   // A mixed log has commands in data format 1 (that of balsa's oldest release) and in a later

@@ -10,6 +10,7 @@ import type { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import type { FileSystem } from './file-system/file-system.js';
 import { type RecoveredState, recoverState } from './recovery.js';
+import { listSnapshots } from './snapshot/snapshot-files.js';
 import { logLostError, withRepairAdvice } from './storage-error.js';
 import { DiskLog } from './wal/disk-log.js';
 import { Wal } from './wal/wal.js';
@@ -40,6 +41,8 @@ export interface OpenedLog {
   readonly snapshotBytes: number;
   /** The log after this index must stay on disk, in case the newest snapshot is damaged. */
   readonly fallbackIndex: number;
+  /** Whether recovery replaced the log with a snapshot that was ahead of it. */
+  readonly replacesLog: boolean;
 }
 
 /** Opens the files. For an existing node, adds repair instructions to corruption errors. */
@@ -64,21 +67,22 @@ function createOrResume(fs: FileSystem, options: FileStorageOptions, owner: LogO
   const state = recoverState(fs, directory);
   const walOptions = { fs, directory, ...owner.segments, beforeRoll: owner.beforeRoll, bounds };
   if (state === undefined) {
-    if (options.mustExist === true) throw logLostError(directory);
+    const hasRun = options.mustExist === true || listSnapshots(fs, directory).length > 0;
+    if (hasRun) throw logLostError(directory);
     const wal = Wal.create(walOptions, directoryId);
     const log = createDiskLog(fs, options, owner, undefined);
-    return { wal, log, snapshotBytes: 0, fallbackIndex: 0 };
+    return { wal, log, snapshotBytes: 0, fallbackIndex: 0, replacesLog: false };
   }
   if (state.wal.directoryId !== directoryId) {
     const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
     // 16 is the offset of the directory id in a segment's header.
     throw corruptionError(path, 16, 'the log belongs to a different node or cluster');
   }
-  const { snapshotBytes, fallbackIndex } = state;
+  const { snapshotBytes, fallbackIndex, replacesLog } = state;
   const log = createDiskLog(fs, options, owner, state);
   const wal = Wal.resume(walOptions, state.wal);
   releaseScratch(state.wal.active.bytes);
-  return { wal, log, snapshotBytes, fallbackIndex };
+  return { wal, log, snapshotBytes, fallbackIndex, replacesLog };
 }
 
 function createDiskLog(

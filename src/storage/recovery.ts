@@ -3,8 +3,14 @@
  * the state that the node starts from: the newest undamaged snapshot and the log entries after it.
  * Each entry is returned as a *row*, its metadata and location, and `RowReader` reads the payloads.
  *
+ * A snapshot counts even if the log does not name it, because it contains only committed entries.
+ * A crash between saving a snapshot and recording it leaves such a file, and so does a log that
+ * has lost its end. If the log lacks the snapshot's last entry, the snapshot is ahead of the log
+ * and replaces it, like one from the leader (§7).
+ *
  * If the newest snapshot is damaged, recovery falls back to an older one, or to the empty state,
- * provided that the log on disk continues from there without a gap. Nothing here modifies a file.
+ * provided that the log on disk has every entry from there to the damaged one. Every other snapshot
+ * is therefore obsolete once recovery has succeeded. Nothing here modifies a file.
  *
  * Reading and verifying the log takes less of the startup time than applying it does.
  */
@@ -19,7 +25,7 @@ import {
 } from './snapshot/snapshot-files.js';
 import type { SnapshotName } from './storage.js';
 import type { RecoveredRow } from './wal/wal-record.js';
-import { type RecoveredWal, recoverWal } from './wal/wal-recovery.js';
+import { type RecoveredWal, type RecoveryOptions, recoverWal } from './wal/wal-recovery.js';
 import { corruptionError, missingFileError, segmentPath } from './wal/wal-segment.js';
 
 export interface RecoveredState {
@@ -35,43 +41,73 @@ export interface RecoveredState {
   readonly termBeforeFirst: number;
   /** The index of the snapshot to fall back on if the newest one turns out to be damaged. */
   readonly fallbackIndex: number;
+  /** Whether the snapshot is ahead of the log, whose entries are then left out of `wal.rows`. */
+  readonly replacesLog: boolean;
 }
 
 /** Recovers a directory, or returns `undefined` if it has no log. Throws `RAFT_STORAGE_CORRUPT`. */
-export function recoverState(fs: FileSystem, directory: string): RecoveredState | undefined {
-  const wal = recoverWal(fs, directory);
+export function recoverState(
+  fs: FileSystem,
+  directory: string,
+  options?: RecoveryOptions,
+): RecoveredState | undefined {
+  const wal = recoverWal(fs, directory, options);
   if (wal === undefined) return undefined;
-  const { snapshotIndex, snapshotTerm } = wal.bounds;
-  // Ignore snapshot files newer than the one that the log names: they were saved but never
-  // recorded.
-  const known = listSnapshots(fs, directory).filter(({ index }) => index <= snapshotIndex);
-  const beginning = { index: 0, term: 0 };
-  const newest = { index: snapshotIndex, term: snapshotTerm };
-  const older = [...known.filter(({ index }) => index < snapshotIndex), beginning];
-  const candidates = snapshotIndex === 0 ? [beginning] : [newest, ...older];
+  const location = { directory, directoryId: wal.directoryId };
+  const found = listSnapshots(fs, directory);
+  const [newest] = found;
+  if (newest !== undefined && newest.index > wal.bounds.snapshotIndex && !hasEntry(wal, newest)) {
+    return inPlaceOfLog(wal, newest, verifySnapshot(fs, location, newest));
+  }
+  const candidates = candidatesAmong(found, wal);
   let damage: unknown;
-  for (const snapshot of candidates) {
-    if (snapshot !== newest && !continuesFrom(wal, snapshot)) continue;
+  for (const [at, snapshot] of candidates.entries()) {
     try {
-      const { directoryId } = wal;
-      const snapshotBytes = verifySnapshot(fs, { directory, directoryId }, snapshot);
-      return {
-        ...startOf(directory, wal, snapshot),
-        wal,
-        snapshot,
-        snapshotBytes,
-        fallbackIndex: fallback(),
-      };
+      const snapshotBytes = verifySnapshot(fs, location, snapshot);
+      const fallbackIndex = (candidates[at + 1] ?? snapshot).index;
+      const start = startOf(directory, wal, snapshot);
+      return { ...start, wal, snapshot, snapshotBytes, fallbackIndex, replacesLog: false };
     } catch (error) {
       if (isRaftError(error, 'RAFT_STORAGE_NEWER')) throw error;
       damage ??= error;
     }
   }
   throw damage;
+}
 
-  function fallback(): number {
-    return older.find((name) => continuesFrom(wal as RecoveredWal, name))?.index ?? snapshotIndex;
-  }
+/** The snapshots that the log can continue, newest first, including the empty state. */
+function candidatesAmong(found: readonly SnapshotName[], wal: RecoveredWal): SnapshotName[] {
+  const { snapshotIndex: index, snapshotTerm: term } = wal.bounds;
+  const unrecorded = found.filter((name) => name.index > index && hasEntry(wal, name));
+  const older = [...found, { index: 0, term: 0 }].filter((name) => name.index < index);
+  return [...unrecorded, { index, term }, ...older.filter((name) => continuesFrom(wal, name))];
+}
+
+function hasEntry({ rows }: RecoveredWal, { index, term }: SnapshotName): boolean {
+  return rows[index - (rows[0]?.index ?? 0)]?.term === term;
+}
+
+/**
+ * The state that consists only of a snapshot that is ahead of the log. The node adopts the
+ * snapshot's term if it is later. It cannot elect a second leader of that term, even if it has lost
+ * a vote, because the snapshot makes it more up to date than any candidate of that term.
+ */
+function inPlaceOfLog(
+  wal: RecoveredWal,
+  snapshot: SnapshotName,
+  snapshotBytes: number,
+): RecoveredState {
+  const { index, term } = snapshot;
+  const hardState = term > wal.hardState.currentTerm ? { currentTerm: term } : wal.hardState;
+  return {
+    wal: { ...wal, hardState, rows: [] },
+    snapshot,
+    snapshotBytes,
+    firstIndex: index + 1,
+    termBeforeFirst: term,
+    fallbackIndex: index,
+    replacesLog: true,
+  };
 }
 
 /** Whether the log on disk continues after a snapshot without a gap. */

@@ -94,7 +94,7 @@ function runUntilFailure(storage: Storage, list: readonly Step[]): Run {
 function whatMayBe(step: Step, before: StorageModel): string[] {
   const after = before.copy();
   perform(step, endlessStorage, after);
-  const states = [after];
+  const states = step.kind === 'snapshot' ? [after, after.inTermOfSnapshot()] : [after];
   for (let index = before.firstIndex - 1; index < after.lastIndex; index++) {
     if (index < after.firstIndex - 1) continue;
     const part = after.copy();

@@ -85,6 +85,16 @@ export class StorageModel {
     this.snapshot = snapshot;
   }
 
+  /**
+   * The state that recovery finds if the log does not name the snapshot yet. It differs only if the
+   * snapshot's term is later than the stored one.
+   */
+  inTermOfSnapshot(): StorageModel {
+    const { term: currentTerm } = this.snapshot;
+    if (currentTerm <= this.hardState.currentTerm) return this;
+    return Object.assign(this.copy(), { hardState: { currentTerm } });
+  }
+
   observe(): Observation {
     const { index, term, bytes } = this.snapshot;
     const hex = Buffer.from(bytes).toString('hex');

@@ -85,6 +85,7 @@ function film(list: readonly Step[], syncEvery: number): Cut[] {
     // Compute the possible states first, because the disk changes in the middle of the step.
     const rehearsal = rehearse(step, model);
     allowPrefixes(expected, model, rehearsal);
+    if (step.kind === 'snapshot') expected.may(rehearsal.inTermOfSnapshot());
     perform(step, storage, after);
     Object.assign(model, after);
     expected.may(model);

@@ -147,8 +147,9 @@ test("a snapshot from another node's directory is ignored, and verification repo
   );
 });
 
-for (const end of ['closed', 'killed'] as const) {
-  test(`at most two snapshot files exist, even if the node is ${end} after every snapshot`, (t) => {
+// A killed node has not yet removed the snapshot that its newest one made obsolete.
+for (const [end, filesMax] of Object.entries({ closed: 2, killed: 3 })) {
+  test(`at most ${filesMax} snapshot files exist, even if the node is ${end} after every snapshot`, (t) => {
     const disk = new SimulatedDisk();
     let most = 0;
     for (let index = 1; index <= 8; index += 1) {
@@ -161,7 +162,8 @@ for (const end of ['closed', 'killed'] as const) {
       most = Math.max(most, names.length);
     }
 
-    t.true(most <= 2, `${most} snapshots`);
+    t.true(most <= filesMax, `${most} snapshots`);
+    t.is(open(disk).log.snapshotIndex, 8);
   });
 }
 

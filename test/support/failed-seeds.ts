@@ -51,6 +51,7 @@ export const failedSeeds = {
   'failing disks': [],
   'damaged directories': [700_141, 700_156, 2_149_400_027, 2_938_800_005, 2_938_800_010],
   'harmed disks': [3_737_500_234],
+  'damaged logs': [78],
   'torn tails': [],
   ownership: [885, 1_343, 3_877],
   /** fast-check seeds for the properties in storage/power.both.test.ts. */

@@ -9,6 +9,7 @@
 
 import { RaftError } from '../../base/errors.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
+import type { RecoveryOptions } from '../../storage/wal/wal-recovery.js';
 import { clustersIn, type FoundCluster } from './found-clusters.js';
 import { type Directories, formatNodeList, homeOf, type Layout } from './layout.js';
 import { readLogs, type Survey, surveyOf } from './survey.js';
@@ -25,14 +26,14 @@ export interface Lookup {
 export function lookUp(
   fs: FileSystem,
   dataDir: string | Directories,
-  { withLogs = false }: { readonly withLogs?: boolean } = {},
+  { withLogs = false, ...options }: RecoveryOptions & { readonly withLogs?: boolean } = {},
 ): Lookup {
   const first = surveyOf(fs, dataDir);
   const clusters = clustersIn(first);
   const folders = clusters.flatMap((one) => (withLogs || one.isDisputed ? one.folders : []));
   if (folders.length === 0) return { survey: first, clusters };
   const directories = folders.map(({ directory }) => directory);
-  const reading = readLogs(fs, first, directories);
+  const reading = readLogs(fs, first, directories, options);
   let step = reading.next();
   while (!step.done) step = reading.next();
   return { survey: step.value, clusters: clustersIn(step.value) };

@@ -37,6 +37,8 @@ export interface Remains extends FoundCluster {
    * new files.
    */
   readonly isUnfinished: boolean;
+  /** Whether no log is intact, so that the logs that have only lost their end count as readable. */
+  readonly acceptsLostEnd: boolean;
 }
 
 export interface RecoveryPlan {
@@ -61,7 +63,17 @@ export function remainsIn(
   dataDir: string | Directories,
   { withLogs = true }: { readonly withLogs?: boolean } = {},
 ): Remains {
-  const { survey, clusters } = lookUp(fs, dataDir, { withLogs });
+  const remains = readRemains(fs, dataDir, { withLogs, acceptsLostEnd: false });
+  if (!withLogs || readableAmong(remains.folders).length > 0) return remains;
+  return readRemains(fs, dataDir, { withLogs, acceptsLostEnd: true });
+}
+
+function readRemains(
+  fs: FileSystem,
+  dataDir: string | Directories,
+  { withLogs, acceptsLostEnd }: { readonly withLogs: boolean; readonly acceptsLostEnd: boolean },
+): Remains {
+  const { survey, clusters } = lookUp(fs, dataDir, { withLogs, acceptsLostEnd });
   const meant = clusters.filter(({ names, directories }) => {
     const ids = [...names, ...Object.keys(directories)];
     return !survey.isPerNode || ids.some((id) => pathIn(survey.given, id) !== undefined);
@@ -80,7 +92,8 @@ export function remainsIn(
     );
   }
   const nodes = Object.values(directories).map((path) => findingIn(survey, path));
-  return { ...cluster, survey, isUnfinished: nodes.some((node) => isInterrupted(node, nodes)) };
+  const isUnfinished = nodes.some((node) => isInterrupted(node, nodes));
+  return { ...cluster, survey, isUnfinished, acceptsLostEnd };
 }
 
 /**
@@ -103,7 +116,7 @@ export function planRecovery(remains: Remains): RecoveryPlan {
   const ids = survivors.map(idOf);
   const absent = Object.entries(directories).filter(([id]) => !ids.includes(id));
   const lost = new Map(absent.map(([id, path]) => [id, describeLoss(findingIn(survey, path))]));
-  const hasMajority = decide(survey, remains).kind === 'open';
+  const hasMajority = !remains.acceptsLostEnd && decide(survey, remains).kind === 'open';
   const { tentative = [], former = initialMembers } = stored ?? {};
   const { configuration } = source;
   const named = [...votersOf(configuration), ...configuration.learners, ...folders.map(idOf)];

@@ -29,6 +29,7 @@ import { finishedFiles, stagedIdentity } from '../../storage/directory/replaceme
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { type NodeContents, readContents } from '../../storage/node-contents.js';
 import { storageFailure } from '../../storage/storage-error.js';
+import type { RecoveryOptions } from '../../storage/wal/wal-recovery.js';
 import { commonParentOf, type Directories, isSignpostName, pathIn } from './layout.js';
 
 /**
@@ -119,6 +120,7 @@ export function* readLogs(
   fs: FileSystem,
   survey: Survey,
   directories: readonly string[],
+  options?: RecoveryOptions,
 ): Generator<void, Survey> {
   const findings = new Map(survey.findings);
   for (const directory of directories) {
@@ -126,7 +128,8 @@ export function* readLogs(
     const { identity } = finding;
     if (identity === undefined) continue;
     try {
-      const contents = readContents(finishedFiles(fs, directory, identity), directory, identity);
+      const files = finishedFiles(fs, directory, identity);
+      const contents = readContents(files, directory, identity, options);
       const configuration = configurationOf(contents, identity);
       findings.set(directory, { ...finding, log: { contents, configuration } });
     } catch (error) {

@@ -205,12 +205,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     const isOtherKind =
       index === this.snapshotIndex && isPartial !== this.#bounds.current.isPartial;
     if (index <= this.snapshotIndex && !isOtherKind) return;
-    if (!Number.isSafeInteger(index) || !(term >= this.snapshotTerm)) {
-      const why = Number.isSafeInteger(index)
-        ? `the term must be at least ${this.snapshotTerm}, the term of the previous snapshot`
-        : 'the index is not an integer';
-      throw bugError(`Cannot store a snapshot at index ${index}, term ${term}: ${why}.`);
-    }
+    assertSnapshotFollows({ index, term }, this.snapshotTerm);
     const continues = this.termAt(index) === term;
     this.#change({
       snapshotIndex: index,
@@ -393,4 +388,13 @@ function outOfOrder(entry: Entry, before: Pick<Entry, 'index' | 'term'>): RaftEr
     `Log entry ${entry.index} (term ${entry.term}) cannot follow entry ${before.index} (term ` +
       `${before.term}): indexes must be consecutive and terms must not decrease.`,
   );
+}
+
+/** Throws unless a snapshot may replace one of the term `previousTerm`. */
+export function assertSnapshotFollows({ index, term }: SnapshotHead, previousTerm: number): void {
+  if (Number.isSafeInteger(index) && term >= previousTerm) return;
+  const why = Number.isSafeInteger(index)
+    ? `the term must be at least ${previousTerm}, the term of the previous snapshot`
+    : 'the index is not an integer';
+  throw bugError(`Cannot store a snapshot at index ${index}, term ${term}: ${why}.`);
 }

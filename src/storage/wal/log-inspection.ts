@@ -28,7 +28,7 @@ import {
   readHead,
   recordType,
 } from './wal-record.js';
-import { type RecoveredWal, recoverWal } from './wal-recovery.js';
+import { type RecordVisitor, type RecoveredWal, recoverWal } from './wal-recovery.js';
 import { corruptionError, listSegments, segmentPath } from './wal-segment.js';
 
 /** One decoded log record, as plain data. */
@@ -128,7 +128,7 @@ function inspectOnce(
   directory: string,
   visit: (line: LogLine) => void,
 ): LogSummary | undefined {
-  const wal = recoverWal(fs, directory, (position, bytes, segment) => {
+  const visitRecord: RecordVisitor = (position, bytes, segment) => {
     const { type, offset } = position;
     visit({
       segment,
@@ -136,7 +136,8 @@ function inspectOnce(
       type: typeNames.get(type) ?? 'mark',
       fields: fieldsOf(position, bytes),
     });
-  });
+  };
+  const wal = recoverWal(fs, directory, { visit: visitRecord });
   const identity = readIdentity(fs, directory);
   if (wal === undefined) {
     if (identity?.state === 'founded') throw logLostError(directory);
@@ -180,7 +181,7 @@ function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
   const summary = inspectOnce(fs, directory, () => {});
   const state = recoverState(fs, directory);
   if (state !== undefined) verifySnapshots(fs, { directory, directoryId: state.wal.directoryId });
-  if (summary !== undefined && state?.snapshot.index !== summary.bounds.snapshotIndex) {
+  if (summary !== undefined && (state?.snapshot.index ?? -1) < summary.bounds.snapshotIndex) {
     const newest = listSegments(fs, directory).at(-1) ?? 0;
     const path = segmentPath(directory, newest);
     const { snapshotIndex } = summary.bounds;

@@ -4,8 +4,9 @@
  * range, and the location of every entry. A later entry with the same index replaces the earlier
  * one and all that follow it.
  *
- * A torn tail (a final write that a crash interrupted) is tolerated, but a missing segment or
- * damage to durable records is reported as corruption. Nothing here modifies a file.
+ * A torn tail (a final write that a crash interrupted) is tolerated. A missing segment, damage to
+ * durable records, and records that end before the header's `syncedEnd` are reported as corruption.
+ * Nothing here modifies a file.
  *
  * Old segments may still contain trimmed entries. They are kept for as long as recovery may have to
  * fall back to the previous snapshot, and `rows` includes them.
@@ -35,6 +36,7 @@ import {
   segmentBytesOf,
   segmentHeaderBytes,
   segmentPath,
+  syncedEndOf,
 } from './wal-segment.js';
 
 /** An existing segment, and the highest index of an entry that was ever written to it. */
@@ -59,19 +61,30 @@ export interface RecoveredWal extends LogState {
 /** Called for each record of the log, in order. `bytes` are valid during the call. */
 export type RecordVisitor = (position: RecordPosition, bytes: Buffer, sequence: number) => void;
 
+export interface RecoveryOptions {
+  readonly visit?: RecordVisitor;
+  /**
+   * Whether to accept a log whose last records were synced and then lost, and return what is left.
+   * Only for `balsa member recover`. Default false.
+   */
+  readonly acceptsLostEnd?: boolean;
+}
+
 /**
  * Reads the log, or returns `undefined` if the directory has none. Throws `RAFT_STORAGE_CORRUPT`.
  */
 export function recoverWal(
   fs: FileSystem,
   directory: string,
-  visit?: RecordVisitor,
+  { visit, acceptsLostEnd = false }: RecoveryOptions = {},
 ): RecoveredWal | undefined {
   const sequences = listSegments(fs, directory);
   if (sequences.length === 0) return undefined;
   const recovery = new Recovery(fs, directory, visit);
   for (const sequence of sequences) recovery.readNext(sequence);
-  return recovery.finish();
+  const wal = recovery.finish();
+  if (!acceptsLostEnd) recovery.assertNoLostEnd();
+  return wal;
 }
 
 class Recovery {
@@ -94,6 +107,8 @@ class Recovery {
    */
   #rolledAt: number | undefined;
   #previousEnd = 0;
+  /** The first segment whose records end before the offset that its header reports as synced. */
+  #lostEnd: { path: string; offset: number; syncedEnd: number } | undefined;
   #active: RecoveredWal['active'] | undefined;
 
   constructor(fs: FileSystem, directory: string, visit: RecordVisitor | undefined) {
@@ -133,8 +148,17 @@ class Recovery {
       );
     }
     this.#assertPlausible(count, sequence, path);
+    const syncedEnd = syncedEndOf(bytes);
+    if (end.offset < syncedEnd) this.#lostEnd ??= { path, offset: end.offset, syncedEnd };
     this.#segments.push(known);
     this.#active = { bytes, end, isEmpty: count === 0 };
+  }
+
+  assertNoLostEnd(): void {
+    if (this.#lostEnd === undefined) return;
+    const { path, offset, syncedEnd } = this.#lostEnd;
+    const found = `the log ends here, but was already synced to disk up to offset ${syncedEnd}`;
+    throw corruptionError(path, offset, found);
   }
 
   finish(): RecoveredWal {

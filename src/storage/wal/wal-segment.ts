@@ -6,8 +6,13 @@
  * changes no file metadata and a full disk is detected early. A 32-byte header precedes the records
  * (`wal-record.ts`):
  *
- *     0       8         12         16            20             24    28  32
- *     | magic | version | sequence | directoryId | segmentBytes | crc | 0 | records … | zeros …
+ *     0       8         12         16            20             24    28          32
+ *     | magic | version | sequence | directoryId | segmentBytes | crc | syncedEnd | records … zeros …
+ *
+ * `syncedEnd` is an offset up to which the records are known to have been synced. A log whose last
+ * records were overwritten with zeros looks like a shorter log, so the evidence that they existed
+ * must be kept somewhere else. The field is updated in place, always after the sync that it reports.
+ * Its old and its new value are therefore both true, and it needs no sync of its own.
  */
 
 import { join } from 'node:path';
@@ -22,6 +27,7 @@ export const segmentHeaderBytes = 32;
 
 const magic = 'balsaWAL';
 const crcAt = 24;
+const syncedEndAt = 28;
 const nameDigits = 10;
 /** The temporary name of the next segment while it is being preallocated. */
 export const spareSegmentName = 'next.wal';
@@ -54,7 +60,10 @@ export function readSegment(
 ): { readonly bytes: Buffer; readonly name: SegmentName } {
   const size = file.size();
   const bytes = spare?.length === size ? spare : allocateScratch(size);
-  bytes.fill(0, file.read(bytes, 0));
+  // Read the header first: if the node is running, a later `syncedEnd` could cover records that were
+  // written after this read.
+  const headerBytes = file.read(bytes.subarray(0, segmentHeaderBytes), 0);
+  bytes.fill(0, headerBytes + file.read(bytes.subarray(headerBytes), headerBytes));
   return { bytes, name: readSegmentHeader(bytes, sequence, file.path) };
 }
 
@@ -93,6 +102,18 @@ export function readSegmentHeader(
 /** The segment size recorded in the header. */
 export function segmentBytesOf(segment: Buffer): number {
   return segment.readUInt32LE(20);
+}
+
+/** The offset up to which the header says that the records were synced, or 0 if it does not say. */
+export function syncedEndOf(segment: Buffer): number {
+  return segment.readUInt32LE(syncedEndAt);
+}
+
+/** Records in a segment's header that its records up to `offset` have been synced. */
+export function writeSyncedEnd(file: OpenFile, offset: number): void {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(offset);
+  file.write(bytes, syncedEndAt);
 }
 
 /** Returns a copy of a segment's header with this version and an updated checksum. */

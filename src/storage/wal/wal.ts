@@ -14,7 +14,8 @@
  *
  * Every record states how much of its segment was durable when it was created, which lets recovery
  * tell corruption from an interrupted write. An empty *mark* record provides this for the last
- * records when nothing else follows them. `wal-recovery.ts` reads the log back.
+ * records when nothing else follows them. Each mark is repeated in the segment's header, where it
+ * survives the loss of the end of the log. `wal-recovery.ts` reads the log back.
  */
 
 import { platform } from '../../base/runtime/platform.js';
@@ -46,6 +47,7 @@ import {
   segmentHeaderBytes,
   segmentPath,
   withVersion,
+  writeSyncedEnd,
 } from './wal-segment.js';
 
 export interface WalOptions extends SpareOptions {
@@ -143,10 +145,12 @@ export class Wal implements Disposable {
       // current format.
       const header = withVersion(active.bytes, dataFormat);
       if (!header.equals(active.bytes.subarray(0, header.length))) file.write(header, 0);
+      if (active.isEmpty && segments.length > 1) wal.#completeRoll(recovered.previousEnd);
       if (active.isEmpty) wal.#writeHead(recovered.previousEnd);
       wal.sync();
       file.sync();
       fs.syncDirectory(directory);
+      writeSyncedEnd(file, wal.#durableTo);
       wal.spare.inherit(wal.#request(0).name);
       return wal;
     });
@@ -217,10 +221,7 @@ export class Wal implements Disposable {
     const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
     const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
     const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#request(0), mayUseSpace);
-    if (!this.#isMarked && this.isDurable) {
-      this.#addEmptyRecord(recordType.mark);
-      this.write();
-    }
+    if (!this.#isMarked && this.isDurable) this.#mark();
     return hasMore;
   }
 
@@ -346,7 +347,7 @@ export class Wal implements Disposable {
    */
   seal(): void {
     this.sync();
-    if (!this.#isMarked) this.#addEmptyRecord(recordType.mark);
+    if (!this.#isMarked) this.#mark();
     this.sync();
   }
 
@@ -382,6 +383,7 @@ export class Wal implements Disposable {
     disposeOnError(next, () => {
       this.#addEmptyRecord(recordType.roll);
       this.sync();
+      writeSyncedEnd(this.#file, this.#durableTo);
     });
     this.#file[Symbol.dispose]();
     this.#file = next;
@@ -390,6 +392,31 @@ export class Wal implements Disposable {
     this.#writtenTo = segmentHeaderBytes;
     this.#durableTo = segmentHeaderBytes;
     this.#writeHead(end);
+  }
+
+  /**
+   * Writes the roll record at `offset` in the previous segment, in case a crash interrupted `#roll`.
+   * Without that record, recovery could not tell if the current segment went missing.
+   */
+  #completeRoll(offset: number): void {
+    const previous = { ...this.#name, sequence: this.#name.sequence - 1 };
+    const { fs, directory } = this.#options;
+    const bytes = Buffer.alloc(recordBytes(0));
+    const record = { type: recordType.roll, bodyBytes: 0, offset, durableOffset: offset };
+    sealRecord(bytes, 0, record, previous);
+    // The record says that the current segment exists, so its name must be durable first.
+    fs.syncDirectory(directory);
+    using file = fs.open(segmentPath(directory, previous.sequence), 'existing');
+    file.write(bytes, offset);
+    file.sync();
+    writeSyncedEnd(file, offset + bytes.length);
+  }
+
+  /** Records that everything so far is durable, both after the last record and in the header. */
+  #mark(): void {
+    this.#addEmptyRecord(recordType.mark);
+    this.write();
+    writeSyncedEnd(this.#file, this.#durableTo);
   }
 
   #writeHead(previousEnd: number): void {

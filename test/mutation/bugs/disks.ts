@@ -288,8 +288,8 @@ export const disks: readonly Mutant[] = [
     edits: [
       {
         file: 'storage/open-log.js',
-        find: 'if (options.mustExist === true)',
-        replace: 'if (options.mustExist === undefined)',
+        find: 'if (hasRun)',
+        replace: 'if (false)',
       },
     ],
   },

@@ -133,12 +133,15 @@ async function performRecovery(dataDir: string | Directories): Promise<string[]>
 }
 
 function linesOf(
-  { survivors, source, lost, membershipRecord }: RecoveryPlan,
+  { remains, survivors, source, lost, membershipRecord }: RecoveryPlan,
   has: string,
 ): string[] {
   const { index } = source.contents.last;
   const members = configurationText(membershipRecord.configuration);
   const owner = survivors.includes(source) ? source.identity.nodeId : source.directory;
+  const why = remains.acceptsLostEnd
+    ? 'every readable log has lost its end'
+    : 'only the lost nodes had them';
   return [
     ...survivors.map(({ identity, directory, contents: { last } }) => {
       const end = `entry ${last.index} of term ${last.term}`;
@@ -147,7 +150,7 @@ function linesOf(
     ...Array.from(lost, ([id, why]) => `${id} is lost: ${why}.`),
     '',
     `The new cluster ${has} ${members}, starting from the log of ${owner}.`,
-    `Acknowledged writes after entry ${index} may be lost, because only the lost nodes had them.`,
+    `Acknowledged writes after entry ${index} may be lost, because ${why}.`,
     'Locks taken by those writes may be released. New revisions and fencing tokens skip ahead.',
     'Writes whose outcome was unknown may take effect. The lost nodes can never rejoin.',
   ];
