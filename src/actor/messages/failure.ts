@@ -27,6 +27,7 @@ export type Problem =
   | 'not-cloneable'
   | 'no-handlers'
   | 'backlog'
+  | 'answer-overflow'
   | 'answer-too-large'
   | 'error-too-large'
   | 'answer-not-cloneable'
@@ -72,6 +73,12 @@ const problems: Record<Problem, readonly [ErrorCode, FailedOutcome, string]> = {
     'rejected',
     'The request was not handled because too many earlier responses from {actor} are waiting ' +
       'to be read. Await some requests before sending more.',
+  ],
+  'answer-overflow': [
+    'RAFT_OVERLOADED',
+    'unknown',
+    'The handler of {actor} has run, but its response was discarded because too many earlier ' +
+      'responses are waiting to be read. Keep fewer requests with large responses in flight.',
   ],
   'answer-too-large': [
     'RAFT_VALUE_TOO_LARGE',

@@ -165,7 +165,8 @@ export class Messenger {
    * of a `RaftError` is `rejected` only if the handler did not run.
    *
    * - `RAFT_NODE_DOWN` as soon as the recipient is down, dies or is disconnected.
-   * - `RAFT_OVERLOADED` if its message buffer is full, or too many requests are unanswered.
+   * - `RAFT_OVERLOADED` if its message buffer is full, too many requests are unanswered, or too
+   *   many of its responses are waiting to be read.
    * - `RAFT_TIMEOUT` after `timeoutMs` (default 5,000).
    * - `RAFT_STOPPED` if the sender is disposed.
    * - `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE` if the message or the response cannot be

@@ -1,12 +1,17 @@
 /**
  * Sends an actor's responses to requests (`ask`) from other actors. Messages travel through
  * fixed-size ring buffers. If the requester's buffer is full, the response waits here, in order,
- * until `flush` can send it. A handler's response is dropped only if its requester is gone. A
- * response that is too large to ever fit is replaced by a failure that says so.
+ * until `flush` can send it. A response that is too large to ever fit is replaced by a failure that
+ * says so.
  *
- * The actor's `Messenger` limits this queue by rejecting new requests (`isBacklogged`). Simply not
- * reading requests is not an option: responses arrive in the same ring buffer, so two actors that
- * ask each other would deadlock.
+ * Each requester has its own queue, and two rules limit it once it is full (`isBacklogged`):
+ *
+ * 1. The actor's `Messenger` rejects new requests before their handlers run. Simply not reading
+ *    requests is not an option: responses arrive in the same ring buffer, so two actors that ask
+ *    each other would deadlock.
+ * 2. If a handler that was already running responds, its response is replaced by a short failure.
+ *    Its size was unknown when it started. Reserving the largest possible size instead would allow
+ *    only a few dozen running handlers, and deadlock handlers that wait for each other.
  */
 import { deserialize, serialize } from 'node:v8';
 import { messageKinds } from '../mailbox/envelope.js';
@@ -38,11 +43,14 @@ interface Queue {
 const backlogBytesMax = 128 * 2 ** 20;
 /** The approximate memory that a waiting response needs in addition to its body. */
 const overheadBytes = 256;
+/** A response of up to this size is kept even in a full queue, because replacing it saves little. */
+const smallBytesMax = 256;
 
 /** The maximum number of pending requests per actor. */
 export const asksMax = 65_536;
 
 const refusal = serialize({ kind: 'backlog' } satisfies Failure);
+const overflow = serialize({ kind: 'answer-overflow' } satisfies Failure);
 
 export class Outbox {
   /** The number of responses that are waiting for space. */
@@ -89,16 +97,7 @@ export class Outbox {
   flush(): boolean {
     const before = this.waiting;
     if (before === 0) return false;
-    for (const [peer, queue] of this.#queues) {
-      const { responses } = queue;
-      const left = responses.findIndex((response) => !this.#send(response));
-      for (const { body } of responses.splice(0, left < 0 ? responses.length : left)) {
-        queue.bytes -= body.length + overheadBytes;
-        if (body === refusal) queue.refusals -= 1;
-        this.waiting -= 1;
-      }
-      if (left < 0) this.#queues.delete(peer);
-    }
+    for (const peer of this.#queues.keys()) this.#flushTo(peer);
     return this.waiting < before;
   }
 
@@ -107,7 +106,30 @@ export class Outbox {
     this.waiting = 0;
   }
 
+  #flushTo(peer: ActorId): void {
+    const queue = this.#queues.get(peer);
+    if (queue === undefined) return;
+    const { responses } = queue;
+    const left = responses.findIndex((response) => !this.#send(response));
+    for (const { body } of responses.splice(0, left < 0 ? responses.length : left)) {
+      queue.bytes -= body.length + overheadBytes;
+      if (body === refusal) queue.refusals -= 1;
+      this.waiting -= 1;
+    }
+    if (left < 0) this.#queues.delete(peer);
+  }
+
   #post(response: Response): void {
+    const { to, body } = response;
+    const isLarge = body.length > smallBytesMax;
+    // Many handlers can finish between two turns, so use the space that the requester has freed.
+    if (isLarge && this.#queues.has(to.peer)) this.#flushTo(to.peer);
+    const overflows = isLarge && this.isBacklogged(to.peer);
+    this.#enqueue(overflows ? { to, kind: messageKinds.failure, body: overflow } : response);
+  }
+
+  /** Sends a response, or queues it if it does not fit or earlier ones are waiting. */
+  #enqueue(response: Response): void {
     const { peer } = response.to;
     if (!this.#queues.has(peer) && this.#send(response)) return;
     const queue = this.#queues.get(peer) ?? { responses: [], bytes: 0, refusals: 0 };
