@@ -3,6 +3,7 @@
  * thread scripts and the assets of its web pages. Also decodes files that the build inlined into
  * the code, and provides the options for worker pools.
  */
+import type { WorkerOptions } from 'node:worker_threads';
 import { isNodeJs } from './base/runtime/engine.js';
 
 // A bundler that converts the module format may leave `import.meta.url` undefined. The built files
@@ -28,9 +29,13 @@ export function embeddedText(base64: string): string {
  *
  * Piscina tries `require` first, and Node.js has aborted whole processes when a thread was
  * terminated while it required an ES module. The flag `--no-experimental-require-module` makes
- * Piscina use `import` instead. The threads do not inherit the command-line options of the process.
- * Deno rejects the flag, so it is passed only on Node.js.
+ * Piscina use `import` instead. Deno rejects the flag, so it is passed only on Node.js. Of the
+ * process's command-line options, the threads get only those in `execArgv`.
  */
-export function poolOptions(worker: URL): { filename: string; execArgv: string[] } {
-  return { filename: worker.href, execArgv: isNodeJs ? ['--no-experimental-require-module'] : [] };
+export function poolOptions(
+  worker: URL,
+  { execArgv = [], env }: Pick<WorkerOptions, 'execArgv' | 'env'> = {},
+): { filename: string; execArgv: string[]; env?: NonNullable<WorkerOptions['env']> } {
+  const own = isNodeJs ? ['--no-experimental-require-module'] : [];
+  return { filename: worker.href, execArgv: [...execArgv, ...own], ...(env && { env }) };
 }

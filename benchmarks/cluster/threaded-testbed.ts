@@ -56,7 +56,8 @@ export async function openThreadedTestbed(
       ...clusterOptionsOf(point),
       ...(machine !== undefined && { stateMachine: new URL(machine) }),
     });
-    if (clients > 1) pool = openLoadPool(clients, workload ? preloads.only(preloads.loaders) : {});
+    if (clients > 1)
+      pool = openLoadPool(clients, workload ? preloads.only(preloads.loaders) : undefined);
   } catch (error) {
     await close();
     throw error;

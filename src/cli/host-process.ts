@@ -10,6 +10,7 @@
  * command does.
  */
 import { type ChildProcess, fork } from 'node:child_process';
+import { Preloads } from '../actor/supervisor/preloads.js';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
 import { untilAborted } from '../base/time/call-deadline.js';
 import { builtFile } from '../built-file.js';
@@ -33,6 +34,7 @@ export async function openWithChildHost(
   const delegate = async (): Promise<void> => {
     const parameters: HostParameters = { dataDir, timeoutMs, mayUpgrade, seed };
     const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(parameters)], {
+      ...Preloads.ofThisThread().forChildProcess(),
       detached: true,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       ...{ windowsHide: true },

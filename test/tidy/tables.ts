@@ -241,7 +241,7 @@ export const importTable: ImportTable = {
     'base/format',
     ...leaves,
   ],
-  'lab/check': ['lab/text', 'base/format', ...leaves],
+  'lab/check': ['actor/supervisor/preloads', 'lab/text', 'base/format', ...leaves],
   'lab/sim': [
     'sharing/gateway',
     'sharing/peer',
@@ -315,6 +315,7 @@ export const importTable: ImportTable = {
     'cluster (types)',
     'api (types)',
     'client',
+    'actor/supervisor/preloads',
     ...leaves,
   ],
   'lab/measure': leaves,

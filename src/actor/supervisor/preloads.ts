@@ -4,14 +4,16 @@
  *
  * By default, a worker thread inherits all preloads. That is harmful: a preload that listens on a
  * port would fail in the worker, and one that creates a cluster would start threads recursively.
- * Some preloads are needed, however, such as a TypeScript loader. `Preloads` parses `execArgv` and
- * `NODE_OPTIONS`, classifies the preloads, and builds `Worker` options that keep only the chosen
- * ones.
+ * Some preloads are needed, however, such as a TypeScript loader. `Preloads` parses `execArgv`,
+ * `NODE_OPTIONS` (which `--env-file` can also set) and the Node.js configuration file. It classifies
+ * the preloads, and builds `Worker` options that keep only the chosen ones.
  */
+import type { ForkOptions } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { WorkerOptions } from 'node:worker_threads';
+import { configFileFlag, configFileFlags } from './config-file.js';
 
 export interface Preload {
   readonly flag: '--require' | '--import' | '--experimental-loader';
@@ -33,22 +35,31 @@ const preloadFlags: Readonly<Record<string, Preload['flag']>> = {
 };
 
 /**
- * The other flags that are passed on to a thread: those for permissions, module resolution and
- * diagnostics. This is an allowlist because Node.js rejects an `execArgv` that contains a
- * process-wide flag, and such flags apply to every thread anyway.
+ * The other flags that are passed on to a thread: those for permissions, module resolution, built-in
+ * APIs, networking and diagnostics. This is an allowlist because Node.js rejects an `execArgv` that
+ * contains a process-wide flag, and such flags apply to every thread anyway. A switch also matches
+ * with the prefix `--no-`.
  */
 const keptSwitches = [
   /^--permission(-audit)?$/,
   /^--allow-(addons|child-process|ffi|fs-vfs|inspector|net|openssl-store|wasi|worker)$/,
-  /^--(no-)?(addons|deprecation|warnings|enable-source-maps|frozen-intrinsics|strip-types)$/,
-  /^--(no-)?(global-search-paths|require-module)$/,
-  /^--(no-)?experimental-(detect-module|ffi|require-module|sqlite|strip-types)$/,
+  /^--(addons|deprecation|warnings|enable-source-maps|frozen-intrinsics|strip-types)$/,
+  /^--(global-search-paths|require-module|async-context-frame)$/,
+  /^--experimental-(detect-module|ffi|require-module|sqlite|strip-types)$/,
   /^--experimental-(import-(meta-resolve|text)|(addon|vm)-modules|stream-iter|vfs)$/,
+  /^--experimental-(eventsource|global-navigator|shadow-realm|web(socket|storage|-worker))$/,
   /^--experimental-strip-private-modules$/,
-  /^--(preserve-symlinks|(throw|trace)-deprecation|trace-warnings)$/,
+  /^--(use-(env-proxy|system-ca)|tls-(min-v1\.[0-3]|max-v1\.[23])|network-family-autoselection)$/,
+  /^--(preserve-symlinks|(pending|throw|trace)-deprecation|trace-(uncaught|warnings))$/,
 ];
-const keptSettings =
-  /^(-C|--(conditions|allow-fs-(read|write)|disable-warning|experimental-package-map))$/;
+const keptSettings = [
+  /^(-C|--(conditions|allow-fs-(read|write)|experimental-package-map|localstorage-file))$/,
+  /^--(dns-result-order|max-http-header-size|network-family-autoselection-attempt-timeout)$/,
+  /^--(disable-warning|redirect-warnings|unhandled-rejections)$/,
+];
+
+/** The flags that would make a child process read its preloads from an environment file again. */
+const envFileFlag = /^--env-file(-if-exists)?$/;
 
 /**
  * The initial working directory, against which relative preloads are resolved. The application may
@@ -65,25 +76,39 @@ function currentDirectory(): string {
   }
 }
 
+/** Read as early as possible, because the file may later be edited or deleted. */
+const configuredFlags = configFileFlags(process.execArgv);
+
 /** The preloads and the inheritable flags that a thread was started with. */
 export class Preloads {
   readonly all: Preload[] = [];
+  /** The other flags that a thread accepts. */
   readonly #kept: string[] = [];
+  /** The remaining flags, except those that name a file with further options. */
+  readonly #others: string[] = [];
 
   static ofThisThread(): Preloads {
-    return new Preloads(process.execArgv, process.env['NODE_OPTIONS'] ?? '');
+    // Node.js ignores the file's `nodeOptions` if `NODE_OPTIONS` was set when the process started.
+    // That cannot be determined later, so they always count, but only real permissions are applied.
+    const isMoot = (flag: string): boolean =>
+      process.permission === undefined && /^--(permission|allow-)/.test(flag);
+    const configured = configuredFlags.filter((flag) => !isMoot(flag));
+    return new Preloads(process.execArgv, process.env['NODE_OPTIONS'] ?? '', configured);
   }
 
-  constructor(execArgv: readonly string[], nodeOptions: string) {
-    const words = [...wordsOf(nodeOptions), ...execArgv];
+  constructor(execArgv: readonly string[], nodeOptions: string, configured: string[] = []) {
+    const words = [...configured, ...wordsOf(nodeOptions), ...execArgv];
     for (let word = words.shift(); word !== undefined; word = words.shift()) {
       const [, spelt = '', given] = /^([^=]*)(?:=(.*))?$/s.exec(word) ?? [];
       const name = spelt.replaceAll('_', '-');
       const value = (): string => given ?? words.shift() ?? '';
       const flag = Object.hasOwn(preloadFlags, name) ? preloadFlags[name] : undefined;
       if (flag !== undefined) this.all.push({ flag, specifier: absolute(flag, value()) });
-      else if (keptSettings.test(name)) this.#kept.push(name, value());
-      else if (keptSwitches.some((kept) => kept.test(name))) this.#kept.push(name);
+      else if (envFileFlag.test(name)) value();
+      else if (keptSettings.some((kept) => kept.test(name))) this.#kept.push(name, value());
+      else if (keptSwitches.some((kept) => kept.test(name.replace(/^--no-/, '--')))) {
+        this.#kept.push(name);
+      } else if (!configFileFlag.test(word)) this.#others.push(word);
     }
   }
 
@@ -100,6 +125,9 @@ export class Preloads {
   /** Returns the `Worker` options for a thread that runs only the `wanted` preloads. */
   only(wanted: readonly Preload[]): Inheritance {
     if (this.all.length === 0) return {};
+    // If the permission flags are unknown, a thread keeps them only by inheriting everything.
+    const isPermission = (flag: string): boolean => flag.startsWith('--permission');
+    if (process.permission !== undefined && !this.#kept.some(isPermission)) return {};
     const preloads = this.all.filter((one) => wanted.includes(one)).map(forThread);
     const { NODE_OPTIONS: _, ...env } = process.env;
     const hasTsx = wanted.some(({ specifier }) => isPartOf('tsx', specifier));
@@ -108,6 +136,19 @@ export class Preloads {
     const flags = preloads.flatMap(({ flag, specifier }) => [flag, specifier]);
     return { execArgv: [...this.#kept, ...flags], env };
   }
+
+  /** Returns the `fork` options for a child process that runs only the essential preloads. */
+  forChildProcess(): Pick<ForkOptions, 'execArgv' | 'env'> {
+    const { execArgv, env } = this.only(this.essential);
+    if (execArgv === undefined) return {};
+    return { execArgv: [...this.#others, ...execArgv], env: env as NodeJS.ProcessEnv };
+  }
+}
+
+/** Returns the `Worker` options for a thread that runs only balsa's own code. */
+export function withoutPreloads(): Inheritance {
+  const preloads = Preloads.ofThisThread();
+  return preloads.only(preloads.essential);
 }
 
 /** Splits `NODE_OPTIONS` into words. Double quotes preserve spaces, and allow backslash escapes. */

@@ -36,8 +36,10 @@ export function startThread(worker: URL, options: WorkerOptions): StartedThread 
 
 /**
  * With any of these options, a thread loads its entry file as an ES module, even if it is CommonJS.
+ * A configuration file may contain them.
  */
-const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
+const moduleOptions =
+  /--(import|loader|config-file|experimental.(loader|default.type|config-file))/;
 
 /**
  * Returns the entry URL for a worker. A thread inherits the process's options, and with

@@ -11,6 +11,7 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { Piscina } from 'piscina';
+import { withoutPreloads } from '../../actor/supervisor/preloads.js';
 import { RaftError } from '../../base/errors.js';
 import { systemClock } from '../../base/time/clock.js';
 import { builtFile, poolOptions } from '../../built-file.js';
@@ -171,7 +172,7 @@ class RunThread implements AsyncDisposable {
 
   async run(task: BatchTask, signal: AbortSignal): Promise<BatchRun> {
     this.#pool ??= new Piscina<BatchTask, BatchRun>({
-      ...poolOptions(worker),
+      ...poolOptions(worker, withoutPreloads()),
       minThreads: 1,
       maxThreads: 1,
       // An idle thread must not block, because it still has to receive events from its node

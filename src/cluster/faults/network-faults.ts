@@ -16,7 +16,7 @@ import { throwUncaught } from '../../actor/actor.js';
 import { envelopeBytes, readEnvelope, writeEnvelope } from '../../actor/mailbox/envelope.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { type ActorId, supervisorId } from '../../actor/space.js';
-import { Preloads } from '../../actor/supervisor/preloads.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
 import { RaftError } from '../../base/errors.js';
 import { isRecord } from '../../base/options/fields.js';
@@ -411,9 +411,8 @@ function routerThread(): ThreadSpec | undefined {
   // Under `ulimit -v`, the cluster was sized to fit the address space, and what remains is for
   // nodes and the application.
   if (isAddressSpaceLimited()) return undefined;
-  const preloads = Preloads.ofThisThread();
   const resourceLimits = { maxYoungGenerationSizeMb: 8 };
-  const options = { ...preloads.only(preloads.essential), resourceLimits };
+  const options = { ...withoutPreloads(), resourceLimits };
   return { worker: threadUrl('router'), options };
 }
 

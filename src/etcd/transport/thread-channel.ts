@@ -6,7 +6,7 @@
 import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
-import { Preloads } from '../../actor/supervisor/preloads.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.js';
 import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { newThread } from '../../base/runtime/new-thread.js';
 import { builtFile } from '../../built-file.js';
@@ -25,8 +25,7 @@ class ChannelThread {
   readonly #worker: Worker;
 
   constructor() {
-    const preloads = Preloads.ofThisThread();
-    const inheritance = preloads.only(preloads.essential);
+    const inheritance = withoutPreloads();
     this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
     this.#worker.on('message', (event: ChannelEvent) => this.#handleEvent(event));
     this.#worker.on('error', (error) => this.#fail(error as Error));

@@ -9,6 +9,7 @@
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
+import { withoutPreloads } from '../../actor/supervisor/preloads.js';
 import { newThread } from '../../base/runtime/new-thread.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import { systemClock } from '../../base/time/clock.js';
@@ -67,7 +68,7 @@ async function runRound(
     for (const { at, ...task } of waiting) {
       if (isOver) return;
       if (worker === undefined) {
-        worker = newThread(threadUrl(), { execArgv: [] });
+        worker = newThread(threadUrl(), { execArgv: [], ...withoutPreloads() });
         // The no-op listener absorbs errors that a thread emits after we stop waiting for it.
         workers.push(worker.on('error', () => {}));
       }

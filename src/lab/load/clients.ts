@@ -9,6 +9,7 @@
  */
 import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
+import { withoutPreloads } from '../../actor/supervisor/preloads.js';
 import { Prng } from '../../base/prng.js';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { Cluster } from '../../cluster/cluster.js';
@@ -55,13 +56,10 @@ const loadWorker = builtFile('workers/load.js');
  */
 export function openLoadPool(
   threads: number,
-  { execArgv = [], env }: WorkerOptions = {},
+  inheritance: WorkerOptions = withoutPreloads(),
 ): LoadPool {
-  const options = poolOptions(loadWorker);
   return new Piscina({
-    ...options,
-    ...(env && { env }),
-    execArgv: [...execArgv, ...options.execArgv],
+    ...poolOptions(loadWorker, inheritance),
     minThreads: threads,
     maxThreads: threads,
     // Keep idle threads alive, so that their JIT-compiled code is reused.

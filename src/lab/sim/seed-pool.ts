@@ -4,6 +4,7 @@
  * number that determines one simulated run, with its cluster, load and faults.
  */
 import { Piscina } from 'piscina';
+import { withoutPreloads } from '../../actor/supervisor/preloads.js';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { SeedReport, SeedsTask } from './simulation.js';
 
@@ -35,7 +36,7 @@ export async function runSeeds(
   { first, last }: SeedRange,
   { threads, signal, isOver, onReport, ...kind }: SeedPoolOptions,
 ): Promise<void> {
-  const options = poolOptions(builtFile('workers/simulate.js'));
+  const options = poolOptions(builtFile('workers/simulate.js'), withoutPreloads());
   const pool = new Piscina({ ...options, minThreads: threads, maxThreads: threads });
   let next = first;
   const work = async (): Promise<void> => {
