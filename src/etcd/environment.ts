@@ -4,6 +4,8 @@
  * its own, so that the same store code runs in virtual time against a simulated etcd.
  */
 import type { Metadata } from '@grpc/grpc-js';
+import { Prng } from '../base/prng.js';
+import { randomHex } from '../base/runtime/builtins.js';
 import { type Clock, systemClock, timeoutClock } from '../base/time/clock.js';
 import { wallOffsetMs } from '../base/time/thread-time.js';
 import { Dialer } from './connection/dialer.js';
@@ -19,6 +21,8 @@ export interface EtcdEnvironment {
   readonly limitClock: Clock;
   /** Returns the wall clock time minus the time of `clock`. */
   readonly wallOffsetMs: () => number;
+  /** Chooses lease ids. No two processes may have the same seed. */
+  readonly prng: Pick<Prng, 'int'>;
   readonly limits: EtcdLimits;
   /** Distinguishes simulated etcd clusters that have the same addresses. */
   readonly network?: number;
@@ -44,6 +48,7 @@ export async function loadEnvironment(): Promise<EtcdEnvironment> {
     clock: systemClock,
     limitClock: timeoutClock,
     wallOffsetMs,
+    prng: new Prng(randomHex(16)),
     limits: etcdLimits,
     seen,
     dialerOf: (address, options) => new Dialer(grpc, address, options),

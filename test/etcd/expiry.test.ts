@@ -8,7 +8,14 @@
  */
 import test from 'ava';
 import { sleep } from '../../src/base/time/clock.js';
-import { firstDueId, leaseIdOf, widthsMs, windowOf } from '../../src/etcd/leases/expiry-window.js';
+import {
+  firstDueId,
+  leaseIdOf,
+  serials,
+  widthsMs,
+  windowAround,
+  windowOf,
+} from '../../src/etcd/leases/expiry-window.js';
 import { callsOnExpiredKey, setKeysAround } from '../api/suite/expired-keys.js';
 import { all, codeOf } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
@@ -35,20 +42,24 @@ async function passMinuteWithElection({ etcd, pass }): Promise<void> {
 }
 
 test('a lease id encodes its expiry window, and its keys may count as expired from the start of that window', (t) => {
-  const fromMs = Date.UTC(2031, 5, 7, 1, 2, 3, 4);
   const numberOf = (id: string): bigint => BigInt(`0x${id}`);
-  for (const widthMs of widthsMs) {
-    for (const serial of [0, 15, 16]) {
-      const id = leaseIdOf({ fromMs, toMs: fromMs + widthMs }, serial);
-
-      t.deepEqual(windowOf(id), { fromMs, toMs: fromMs + widthMs });
-      t.true(numberOf(id) >= numberOf(firstDueId(fromMs)));
-      t.true(numberOf(id) < numberOf(firstDueId(fromMs - 1)));
+  // The first digits of an id change every 2 ** 32 ms.
+  const edgeMs = Date.UTC(2024, 0) + 50 * 2 ** 32;
+  for (const wallMs of [-257, -256, -1, 0, 1, 255, 256, 1e9 + 0.5].map((ms) => edgeMs + ms)) {
+    for (const window of widthsMs.map((widthMs) => windowAround(wallMs, widthMs))) {
+      for (const id of [0, 2_047, 2_048, serials - 1].map((serial) => leaseIdOf(window, serial))) {
+        t.deepEqual(windowOf(id), window);
+        t.true(window.fromMs <= wallMs && wallMs < window.toMs);
+        t.true(numberOf(id) >= numberOf(firstDueId(window.fromMs)));
+        t.true(numberOf(id) < numberOf(firstDueId(window.fromMs - 1)));
+      }
     }
   }
-  // Stored ids must keep their meaning.
+  // Stored ids must keep their meaning. The last one has layout version 1.
+  t.deepEqual(windowOf('7ffe7fffffe00005'), { fromMs: 1_708_362_167_296, toMs: 1_708_362_167_552 });
+  t.deepEqual(windowOf('7ffe7fffffdf9005'), { fromMs: 1_708_362_167_299, toMs: 1_708_362_167_363 });
   t.deepEqual(windowOf('7fff7fffffffff3a'), { fromMs: 1_704_067_200_003, toMs: 1_704_067_200_259 });
-  t.is(leaseIdOf({ fromMs: 0, toMs: 4 }, 0), undefined);
+  for (const ms of [0, 1_708_362_167_295]) t.is(leaseIdOf(windowAround(ms, 4), 0), undefined);
   // The second id is from a member whose id ends in the same bits as the marker.
   for (const id of ['0', '694d5a1f3c8e0a07', '7fffa2d1f3c8e007']) t.is(windowOf(id), undefined);
 });
@@ -96,15 +107,15 @@ for (const [name, setup] of Object.entries({
 
 onEtcd('a key on a shared lease expires neither early nor late', async (t, stage) => {
   const { etcd, store, pass } = stage;
-  await store.set('first', 1, minute);
-  await pass(10);
+  // The first key then expires 6 ms into a block of 256 ms.
+  await pass(166);
   await store.set('a', 1, minute);
   await pass(200);
   await store.set('b', 1, minute);
   const expiryMs = etcd.clock.nowMs() + minute.ttlMs;
   t.is((await store.entry('b')).leaseId, (await store.entry('a')).leaseId);
 
-  await pass(minute.ttlMs - 202);
+  await pass(minute.ttlMs - 208);
   t.is(await store.get('b'), 1);
   await pass(100);
   t.is(await codeOf(() => store.get('b', { timeoutMs: 10 })), 'RAFT_TIMEOUT');
@@ -116,7 +127,7 @@ onEtcd(
   'a scan keeps a key that is rewritten before it expires',
   async (t, { store, pass }) => {
     await store.set('first', 1, minute);
-    await pass(10);
+    await pass(166);
     await store.set('a', 1, minute);
     await pass(200);
     await store.set('b', 1, minute);
@@ -264,9 +275,10 @@ onEtcd(
 );
 
 onEtcd(
-  'six stores that compute the same lease id each get a separate lease',
+  'six stores that may draw the same lease id each get a separate lease',
   async (t, { etcd }) => {
-    const stores = Array.from({ length: 6 }, () => etcd.client({ latencyMsMax: 1 }).store());
+    const setup = { latencyMsMax: 1, leaseIds: 8 };
+    const stores = Array.from({ length: 6 }, () => etcd.client(setup).store());
 
     await Promise.all(stores.map((store, at) => store.set(`k${at}`, 1, minute)));
 

@@ -4,8 +4,11 @@
  * a lease for each group of keys that expire at about the same time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { loadEnvironment } from '../../src/etcd/environment.js';
+import { leaseIdOf, windowAround } from '../../src/etcd/leases/expiry-window.js';
+import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
+import { EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf, inShort, until } from '../api/suite/stage.js';
 import { until as eventually } from '../support/until.js';
 import {
@@ -142,6 +145,25 @@ soakWithEtcd('a key expires on time even though restarting etcd renews its lease
   t.deepEqual([await store.get('token'), await store.count()], [undefined, 0]);
   t.like(await store.set('token', 'new', { ifAbsent: true }), { succeeded: true });
 });
+
+soakWithEtcd(
+  "etcd's clock lets a store replace another store's expired key, but not a live one",
+  async (t) => {
+    const [members, writer] = [await etcd(), await open(t)];
+    const environment = await loadEnvironment();
+    const wallOffsetMs = () => environment.wallOffsetMs() + 86_400_000;
+    const options = resolveEtcdOptions({ prefix: t.title, requestTimeoutMs: 60_000 });
+    await using ahead = new EtcdStore({ ...environment, wallOffsetMs }, members.addresses, options);
+    await writer.set('live', 1, long);
+    // A lease that long outlasts its window, as it does after an election.
+    const id = leaseIdOf(windowAround(Date.now(), 4), 0);
+    await ask(members, 'lease/grant', { ...leaseNamed(id), TTL: 600 });
+    await writer.set('expired', 5, { leaseId: id });
+
+    t.is(await codeOf(() => ahead.increment('live')), 'RAFT_CLOCK_SKEW');
+    t.deepEqual([await writer.get('live'), await writer.increment('expired')], [1, 1]);
+  },
+);
 
 /** Omits the keys of a lease, as etcd 3.4 and 3.5 do while a put is in progress. */
 function listingNoKeys(one: Exchange): unknown {

@@ -36,6 +36,7 @@ export const failedSeeds = {
   'generated processes': [],
   'generated in other hosts': [],
   'generated on a real etcd': [],
+  'lease ids and clocks on etcd': [],
   'generated store on etcd': [2, 1_031],
   'generated queue on etcd': [],
   'generated cache on etcd': [22, 28, 30],

@@ -15,6 +15,7 @@
  */
 
 import { type CheckedCall, remainderOf } from '../../api/call-options.js';
+import type { LeaseId } from '../../api/store.js';
 import { stopped } from '../../api/store-errors.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
@@ -36,6 +37,7 @@ import { type KnownAtSend, RestoreCheck, versionIn } from '../restore-check.js';
 import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
 import { noStalls } from '../watches/watch-stream.js';
 import type { WriteAttempts } from '../writes/attempts.js';
+import { EtcdClock } from './etcd-clock.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
 import { RequestLimiter } from './request-limiter.js';
@@ -59,7 +61,11 @@ export class Connection {
   readonly clock: Clock;
   /** Returns the wall clock time minus the time of `clock`. */
   readonly wallOffsetMs: () => number;
+  readonly etcdClock: EtcdClock;
+  readonly prng: EtcdEnvironment['prng'];
   readonly limits: EtcdLimits;
+  /** The leases that this store has granted for keys with a TTL. `TtlPool` maintains the map. */
+  readonly ownLeases: Map<LeaseId, { readonly haveKeysExpired: boolean }> = new Map();
   readonly restores: RestoreCheck;
   readonly renewals: Renewals;
   /** The store's `retry` option. */
@@ -80,6 +86,7 @@ export class Connection {
     const { clock, limits } = environment;
     this.clock = clock;
     this.wallOffsetMs = environment.wallOffsetMs;
+    this.prng = environment.prng;
     this.limits = limits;
     this.retry = options.retry;
     this.#requestTimeoutMs = Math.max(options.requestTimeoutMs, attemptTimeoutMs);
@@ -87,6 +94,10 @@ export class Connection {
     const { key } = new KeySpace(options).emptySpan;
     this.#newest = NewestRevision.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
+    this.etcdClock = new EtcdClock(clock, async (signal) => {
+      const member = this.#isStopped ? undefined : this.#members.chosen;
+      return (await member?.readDate(signal)) ?? Number.NaN;
+    });
     this.#limiter = new RequestLimiter(clock, limits.requestsMax);
     this.restores = new RestoreCheck(environment, this.#newest, key, (request) => {
       return this.call('range', request, checkCall);

@@ -9,6 +9,7 @@ import { type ChannelSource, type GrpcChannel, LocalChannel } from '../transport
 import type { Target } from '../transport/protocol.js';
 import { SwitchingChannel } from '../transport/switching-channel.js';
 import type { GrpcPackage } from './grpc.js';
+import { readHttpDate } from './http-date.js';
 
 const channelOptions = {
   // The backoff between connection attempts. The default grows to two minutes.
@@ -41,6 +42,7 @@ export class Dialer implements ChannelSource {
   readonly #target: Target;
   readonly #credentials: ChannelCredentials;
   readonly #options: ChannelOptions;
+  readonly #proxyUrl: string | undefined;
 
   /** Throws `RAFT_INVALID_OPTION` if the credentials are unusable. */
   constructor(grpc: GrpcPackage, address: string, options: Omit<Target, 'address'>) {
@@ -60,6 +62,7 @@ export class Dialer implements ChannelSource {
       'grpc.max_receive_message_length': answerBytesMax ?? -1,
     };
     const variable = proxyVariables.find((one) => process.env[one]);
+    this.#proxyUrl = httpProxy && variable ? process.env[variable] : undefined;
     const use = httpProxy
       ? 'is used unless no_proxy lists the host'
       : "is ignored unless 'httpProxy' is true";
@@ -69,6 +72,10 @@ export class Dialer implements ChannelSource {
   /** Opens a connection that moves to a worker thread if a test installs fake timers. */
   dial(): GrpcChannel {
     return new SwitchingChannel(this.dialInThisThread(), this.#target);
+  }
+
+  readDate(signal: AbortSignal): Promise<number> {
+    return readHttpDate(this.#target, this.#proxyUrl, signal);
   }
 
   /** Opens a connection that always stays in this thread. */

@@ -58,7 +58,7 @@ export class EtcdMember {
   readonly watches: WatchPool;
   readonly #clock: Clock;
   readonly #dialer: ChannelSource;
-  readonly #calls = new Set<{ cancel(): void }>();
+  readonly #calls = new Map<{ cancel(): void }, MethodName>();
   readonly #dialPageChannel: () => GrpcChannel;
   #client: GrpcChannel;
   /** The connection for large pages, opened on first use. */
@@ -120,6 +120,11 @@ export class EtcdMember {
     return this.#send(method, request, options, this.login.metadata);
   }
 
+  /** Reads the member's wall clock, in whole seconds (`DateReader`). */
+  readDate(signal: AbortSignal): Promise<number> {
+    return this.#dialer.readDate(signal);
+  }
+
   /** Classifies a failed request: its possible effect, whether a retry can help, and its error. */
   explain(failure: unknown): ClassifiedFailure {
     const proxyNote = this.isConnected ? undefined : this.#dialer.proxyNote;
@@ -145,9 +150,14 @@ export class EtcdMember {
     this.login.abandon();
   }
 
-  /** Cancels all calls and watches in flight. */
+  /**
+   * Cancels the calls and watches in flight. Revokes continue until `close`, because some of them
+   * must not be sent again (`leases/ttl-pool.ts`).
+   */
   cancel(): void {
-    for (const call of this.#calls) call.cancel();
+    for (const [call, method] of this.#calls) {
+      if (method !== 'leaseRevoke' || this.#isClosed) call.cancel();
+    }
     this.watches.close();
   }
 
@@ -189,7 +199,7 @@ export class EtcdMember {
       const call = leases
         ? renew(client.stream(options), leases, ended)
         : client.call(options, bytes, ended);
-      this.#calls.add(call);
+      this.#calls.set(call, method);
       const listener = signal && onAbort(signal, () => call.cancel());
     });
     const response = decode(responseName, received) as ResponseOf<Method>;

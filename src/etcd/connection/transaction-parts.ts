@@ -120,6 +120,15 @@ export function writesOf(
   });
 }
 
+/**
+ * Builds a transaction that only evaluates comparisons. It includes a read, because a member serves
+ * a transaction without any from its own state, which may be outdated.
+ */
+export function testOf(compare: readonly Outgoing<'Compare'>[]): EtcdTransaction {
+  const success = compare.slice(0, 1).map(({ key }) => ({ range: { key, countOnly: true } }));
+  return { compare, success, failure: [] };
+}
+
 /** etcd's enum values for the field that a comparison tests, and for its operator. */
 const target = { createRevision: 1, modRevision: 2, value: 3, lease: 4 } as const;
 const result = { less: 2, notEqual: 3 } as const;
@@ -156,6 +165,11 @@ export function never(key: Uint8Array): Outgoing<'Compare'> {
 /** Holds if the key exists and is attached to this lease. */
 export function leaseIs(key: Uint8Array, lease: LeaseId): Outgoing<'Compare'> {
   return { target: target.lease, key, lease };
+}
+
+/** Holds if the key is missing, or is not attached to this lease. */
+export function leaseIsNot(key: Uint8Array, lease: LeaseId): Outgoing<'Compare'> {
+  return { ...leaseIs(key, lease), result: result.notEqual };
 }
 
 /** Holds if every key in the span has no lease, or one with a lower id. */

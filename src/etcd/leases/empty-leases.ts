@@ -1,7 +1,7 @@
 /**
  * Revokes the leases that the etcd-backed store granted for keys with a TTL, once they have no keys
  * left. etcd would otherwise keep them until they expire. `TtlPool` submits candidates, and
- * `EmptyLeases` verifies and revokes them in batches.
+ * `EmptyLeases` verifies them in batches. `ttl-pool.ts` proves that a lease is this store's own.
  *
  * A revoke deletes the lease's keys and cannot be made conditional, so revoking a lease that has
  * just gained a key would lose data. A revoke is safe only given proof that the lease was empty at
@@ -40,7 +40,6 @@ import type { Timer } from '../../base/time/clock.js';
 import { type Connection, cleanUpCall } from '../connection/connection.js';
 import type { KeySpace } from '../key-space.js';
 import { keysOnlyPages, type RangeReader } from '../locks/lock-keys.js';
-import { revokeLease } from './lease.js';
 
 /** The pause after a scan is this multiple of its duration, which limits the load on etcd. */
 const pauseFactor = 100;
@@ -53,21 +52,32 @@ const pauseMsMax = 300_000;
 const urgentLeasesMin = 128;
 const keysPerLease = 16;
 
-/** Whether the lease still exists in etcd and etcd lists no keys for it. */
-export async function listsNoKey(connection: Connection, id: LeaseId): Promise<boolean> {
+/** Asks etcd for the keys of a lease. A listing from an older term is `outdated`. */
+export async function listingOf(
+  connection: Connection,
+  id: LeaseId,
+): Promise<'empty' | 'keys' | 'missing' | 'outdated'> {
   const { raftTerm } = connection;
   const list = await connection.call('leaseTimeToLive', { id, withKeys: true }, cleanUpCall);
-  return list.key.length === 0 && list.ttl >= 0 && (list.header?.raftTerm ?? 0) >= raftTerm;
+  if ((list.header?.raftTerm ?? 0) < raftTerm) return 'outdated';
+  if (list.ttl < 0) return 'missing';
+  return list.key.length === 0 ? 'empty' : 'keys';
+}
+
+/** A lease that appears to be empty. */
+export interface Candidate {
+  /** Called once the lease is known to be empty. Never rejects. */
+  readonly revoke: () => Promise<void>;
+  /** Called if etcd no longer has the lease. */
+  readonly forget: () => void;
 }
 
 export class EmptyLeases {
   readonly #connection: Connection;
   readonly #space: KeySpace;
   readonly #read: RangeReader;
-  /**
-   * The candidates for the next cleanup pass, each with a callback for when it has been revoked.
-   */
-  #waiting = new Map<LeaseId, () => void>();
+  /** The candidates for the next cleanup pass. */
+  #waiting = new Map<LeaseId, Candidate>();
   #cleaning: Promise<void> | undefined;
   #pauseEndMs = 0;
   #scannedKeys = 0;
@@ -84,8 +94,8 @@ export class EmptyLeases {
    * Schedules one attempt to revoke a lease. No write with the lease may be in flight or start
    * later.
    */
-  add(id: LeaseId, revoked: () => void): void {
-    this.#waiting.set(id, revoked);
+  add(id: LeaseId, candidate: Candidate): void {
+    this.#waiting.set(id, candidate);
     this.#scheduleCleanup();
   }
 
@@ -143,27 +153,26 @@ export class EmptyLeases {
       const pauseMs = Math.max(limits.firstCheckMs, pauseFactor * (clock.nowMs() - beganMs));
       this.#pauseEndMs = clock.nowMs() + Math.min(pauseMs, pauseMsMax);
     }
-    for (const ids = [...leases.keys()]; ids.length > 0;) {
-      const empty = await this.#confirmEmpty(ids.splice(0, limits.revokesAtOnce));
-      await Promise.allSettled(
-        empty.map((id) => revokeLease(this.#connection, id).then(leases.get(id))),
-      );
+    for (const all = [...leases]; all.length > 0;) {
+      const empty = await this.#confirmEmpty(all.splice(0, limits.revokesAtOnce));
+      await Promise.all(empty.map(([, { revoke }]) => revoke()));
     }
   }
 
   /** Returns the leases for which repeated listings all show no keys. */
-  async #confirmEmpty(ids: readonly LeaseId[]): Promise<readonly LeaseId[]> {
+  async #confirmEmpty(leases: [LeaseId, Candidate][]): Promise<[LeaseId, Candidate][]> {
     // Without a prefix, the scan covered all keys, so one listing is enough.
     const rounds = this.#space.hasPrefix ? this.#connection.limits.listRounds : 1;
-    let left = ids;
+    let left = leases;
     let before: number | undefined;
     for (let round = 0; round < rounds; round += 1) {
       const { header } = await this.#read({ key: this.#space.emptySpan.key });
       if (before !== undefined && header?.revision === before) break;
       before = header?.revision;
-      const lists = left.map((id) => listsNoKey(this.#connection, id).catch(() => false));
-      const areEmpty = await Promise.all(lists);
-      left = left.filter((_, at) => areEmpty[at]);
+      const lists = left.map(([id]) => listingOf(this.#connection, id).catch(() => undefined));
+      const listings = await Promise.all(lists);
+      for (const [at, [, { forget }]] of left.entries()) if (listings[at] === 'missing') forget();
+      left = left.filter((_, at) => listings[at] === 'empty');
     }
     return left;
   }

@@ -4,21 +4,18 @@
  *
  * A key's lease id encodes a short _window_ of time in which the key expires (`expiry-window.ts`).
  * The key is _due_ once that window has begun. A call that finds a due key waits for the end of the
- * window, so that the key expires neither early nor late. It then revokes the key's lease, as etcd
- * would soon do itself. Merely hiding the key would not be enough, because a delayed write could
- * extend its TTL and bring it back. The revoke makes the deletion final before any caller observes
- * it.
+ * window, so that the key expires neither early nor late. It then deletes the key, as etcd would
+ * soon do itself. Merely hiding the key would not be enough, because a delayed write could extend
+ * its TTL and bring it back. The deletion makes the expiry final before any caller observes it.
  *
- * If etcd still has a lot of time on the lease, then either etcd has restarted the lease or this
- * machine's clock is wrong. A wrong clock must not destroy data, so the lease stays. A read then
- * only hides the key, and a write deletes only the due keys that it depends on.
+ * This machine's clock may be wrong, so it never suffices for a deletion. `expired-keys.ts` has the
+ * evidence that does, and what a call does without it.
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import type { LeaseId } from '../../api/store.js';
 import { RaftError } from '../../base/errors.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
-import { leaseBelow, leaseIs, notModifiedAfter } from '../connection/transaction-parts.js';
+import { leaseBelow, notModifiedAfter, testOf } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
 import {
@@ -29,18 +26,8 @@ import {
 } from '../locks/lock-keys.js';
 import type { Outgoing } from '../protobuf/messages.js';
 import { readPageThatFits } from '../reads/page-size-limit.js';
+import { ExpiredKeys, endOf, type Purpose } from './expired-keys.js';
 import { firstDueId, windowOf } from './expiry-window.js';
-
-/**
- * etcd confirms an expiry if the lease has at most this many seconds left. A lease outlasts its
- * window, because etcd grants whole seconds, and at least two.
- */
-const confirmingSeconds = 5;
-/**
- * If a lease still exists this long after its window, etcd has restarted it or this machine's clock
- * is wrong. Asking etcd about each such lease would only slow down every scan.
- */
-const overdueMs = 60_000;
 
 /** Consecutive keys that were read at one revision, in either order. */
 export interface ReadKeys {
@@ -64,8 +51,7 @@ export class Expiry {
   hasDeleted = false;
   readonly #connection: Connection;
   readonly #call: ExpiryCall;
-  /** For each due lease that the call has found, whether it is gone. */
-  #leases: Map<LeaseId, Promise<boolean>> | undefined;
+  #expiredKeys: ExpiredKeys | undefined;
   #knownWallMs: number | undefined;
 
   constructor(connection: Connection, call: ExpiryCall) {
@@ -100,9 +86,13 @@ export class Expiry {
     const due = await this.dueIn(page);
     const expired = new Set(due.map(({ key }) => nameOf(key)));
     if (due.length === 0) return expired;
-    await this.#expire(due);
+    await this.delete(due, 'read').catch((error) => {
+      // Reads must still work for a read-only user, and on an etcd that accepts no writes.
+      const name = etcdErrorIn(error);
+      if (name !== 'denied' && name !== 'corrupt' && name !== 'full') throw error;
+    });
     // A key that was rewritten during its window may never have expired.
-    const unsure = due.filter((kv) => endOf(kv) > this.#wallMs);
+    const unsure = due.filter((kv) => endOf([kv]) > this.#wallMs);
     if (unsure.length === 0) return expired;
     const before = new Map(unsure.map((kv) => [nameOf(kv.key), kv]));
     for await (const { kvs } of keysOnlyPages(this.#read, spanOf(unsure), 0, this.#limits)) {
@@ -115,25 +105,28 @@ export class Expiry {
     return expired;
   }
 
-  /** Deletes due keys for a write, unless they have been given another lease in the meantime. */
-  async delete(due: readonly KeyValue[]): Promise<void> {
-    const deletes = (await this.#expire(due)).map(({ key, lease }) => {
-      return { txn: { compare: [leaseIs(key, lease)], success: [{ deleteRange: { key } }] } };
-    });
-    while (deletes.length > 0) {
-      const success = deletes.splice(0, this.#limits.expiredDeletesMax);
-      await this.#connection.call('txn', { success }, this.#call.remaining());
-    }
+  /**
+   * Waits until due keys have expired, and deletes them. If etcd does not confirm their expiry, they
+   * stay, which is an error only for the purpose `condition`.
+   */
+  async delete(due: readonly KeyValue[], purpose: Purpose): Promise<void> {
+    if (due.length === 0) return;
+    await this.#waitUntil(endOf(due));
+    if (this.#call.isStale) return;
+    this.#expiredKeys ??= new ExpiredKeys(this.#connection, this.#call.remaining);
+    if (await this.#expiredKeys.delete(due, purpose)) this.hasDeleted = true;
   }
 
   /** Deletes the due keys in the spans, for a write that cannot include `noneDue` itself. */
-  async deleteIn(spans: readonly EtcdSpan[]): Promise<void> {
+  async deleteIn(spans: readonly EtcdSpan[], purpose: Purpose): Promise<void> {
     for (const left = [...spans]; left.length > 0;) {
       const some = left.splice(0, this.#limits.expiredDeletesMax);
-      const compare = some.map((span) => this.noneDue(span));
-      const { succeeded } = await this.#connection.call('txn', { compare }, this.#call.remaining());
+      const test = testOf(some.map((span) => this.noneDue(span)));
+      const { succeeded } = await this.#connection.call('txn', test, this.#call.remaining());
       if (succeeded) continue;
-      await Promise.all(some.map((span) => retryOnCompaction(() => this.#scanAndDelete(span))));
+      await Promise.all(
+        some.map((span) => retryOnCompaction(() => this.#scanAndDelete(span, purpose))),
+      );
     }
   }
 
@@ -157,25 +150,10 @@ export class Expiry {
     return kvs.every(({ lease }) => lease === '0');
   }
 
-  async #scanAndDelete(span: EtcdSpan): Promise<void> {
+  async #scanAndDelete(span: EtcdSpan, purpose: Purpose): Promise<void> {
     for await (const page of keysOnlyPages(this.#read, span, 0, this.#limits)) {
-      await this.delete(await this.dueIn({ ...page, keysOnly: true }));
+      await this.delete(await this.dueIn({ ...page, keysOnly: true }), purpose);
     }
-  }
-
-  /** Waits until due keys have expired, and revokes their leases. Returns the keys that remain. */
-  async #expire(due: readonly KeyValue[]): Promise<readonly KeyValue[]> {
-    if (due.length === 0) return due;
-    await this.#waitUntil(due.reduce((latestMs, kv) => Math.max(latestMs, endOf(kv)), 0));
-    if (this.#call.isStale) return due;
-    this.#leases ??= new Map();
-    const leases = this.#leases;
-    for (const { lease } of due.filter((kv) => endOf(kv) + overdueMs > this.#wallMs)) {
-      if (!leases.has(lease)) leases.set(lease, this.#revoke(lease));
-    }
-    const areGone = await Promise.all(due.map(({ lease }) => leases.get(lease)));
-    this.hasDeleted ||= areGone.includes(true);
-    return due.filter((_, at) => !areGone[at]);
   }
 
   async #waitUntil(wallMs: number): Promise<void> {
@@ -190,23 +168,6 @@ export class Expiry {
       'The call timed out while it waited for a key to expire, which can take up to 256 ms on ' +
       "etcd. Use a longer 'timeoutMs'.";
     throw new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
-  }
-
-  /** Revokes an expired lease if etcd confirms the expiry. Resolves to whether it is gone. */
-  async #revoke(id: LeaseId): Promise<boolean> {
-    const { remaining } = this.#call;
-    try {
-      const { ttl } = await this.#connection.call('leaseTimeToLive', { id }, remaining());
-      if (ttl > confirmingSeconds) return false;
-      await this.#connection.call('leaseRevoke', { id }, remaining());
-      return true;
-    } catch (error) {
-      // Ignore permission and corruption errors, because reads must still work for a read-only user
-      // and on an etcd that accepts no writes.
-      const name = etcdErrorIn(error);
-      if (name !== 'leaseNotFound' && name !== 'denied' && name !== 'corrupt') throw error;
-      return name === 'leaseNotFound';
-    }
   }
 
   /**
@@ -237,11 +198,6 @@ export class Expiry {
       limit = 2 * page.limit;
     }
   }
-}
-
-/** Returns the wall clock time by which a due key has certainly expired. */
-function endOf({ lease }: KeyValue): number {
-  return windowOf(lease)?.toMs ?? 0;
 }
 
 /** Returns the span from the first to the last of some keys, which are sorted in either order. */

@@ -14,7 +14,7 @@ import { withAttempts } from '../writes/attempts.js';
 import type { Renewable } from './renewals.js';
 
 /** The timeout for a revoke, chosen to outlast a leader election. */
-const revokeTimeoutMs = 5_000;
+export const revokeTimeoutMs = 5_000;
 
 /** The call options for background requests, which no caller waits for. */
 export const backgroundCall = { timeoutMs: 5_000, signal: undefined, node: undefined } as const;
@@ -36,14 +36,19 @@ export async function grantLease(
   wantedId?: LeaseId,
 ): Promise<Grant> {
   const beganMs = connection.clock.nowMs();
-  // Retrying is safe. If a response is lost, nobody uses that lease and it simply expires.
+  // Retrying is safe. If a response is lost, nobody uses that lease and it simply expires. With
+  // `wantedId`, the retry is then refused.
   const request = { ttl: Math.ceil(ttlMs / 1_000), id: wantedId };
   const { id, ttl } = await connection.call('leaseGrant', request, call);
   return { id, ttlMs: ttl * 1_000, endMs: beganMs + ttl * 1_000 };
 }
 
-/** Revokes a lease, which deletes its keys. Succeeds if the lease is already gone. */
-export async function revokeLease(connection: Connection, id: LeaseId): Promise<void> {
+/**
+ * Revokes a lease, which deletes its keys. Succeeds if the lease is already gone. The request is
+ * repeated after a failure, which is safe only for an id that etcd chose: etcd never chooses an id
+ * twice, and no store asks for such an id (`expiry-window.ts`).
+ */
+async function revokeLease(connection: Connection, id: LeaseId): Promise<void> {
   const timeoutMs = connection.retry ? Number.POSITIVE_INFINITY : revokeTimeoutMs;
   const call = { timeoutMs, signal: undefined, node: undefined };
   await withAttempts(async (attempts) => {

@@ -15,7 +15,7 @@ import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
-import { leaseIdOf, widthFor, widthsMs } from './expiry-window.js';
+import { leaseIdOf, serials, widthFor, widthsMs, windowAround } from './expiry-window.js';
 import { backgroundCall, grantLease } from './lease.js';
 import { TtlLease, TtlPool } from './ttl-pool.js';
 
@@ -24,6 +24,13 @@ import { TtlLease, TtlPool } from './ttl-pool.js';
  * has no keys to share it.
  */
 const quietMs = 1_000;
+/**
+ * A longer TTL always gets the widest window, which has the most ids. Otherwise many quiet stores
+ * whose keys have one deadline would compete for the few ids of a narrow window.
+ */
+const narrowTtlMsMax = 30_000;
+/** After this many ids of a window were in use, etcd chooses the id, which then has no window. */
+const idsTriedMax = 8;
 /** If a lease takes this long to obtain, as during an outage, the TTL starts again afterwards. */
 const slowMs = 1_000;
 
@@ -31,13 +38,10 @@ export class TtlLeases {
   readonly #connection: Connection;
   readonly #pool: TtlPool;
   #lastGrantMs = Number.NEGATIVE_INFINITY;
-  /** Starts at an arbitrary number, so that stores rarely choose the same lease id. */
-  #serial: number;
 
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
     this.#pool = new TtlPool(connection, space);
-    this.#serial = Math.floor(Math.abs(connection.clock.nowMs()) * 1_000);
   }
 
   /**
@@ -64,22 +68,22 @@ export class TtlLeases {
   }
 
   async #take(ttlMs: number, keys: number, remaining: () => CheckedCall): Promise<TtlLease> {
+    const { clock } = this.#connection;
     const shared = this.#pool.find(this.#expiryOf(ttlMs), ttlMs);
     if (shared) {
-      shared.taken += 1;
-      shared.keys += keys;
+      shared.take(keys, clock.nowMs() + ttlMs);
       // An empty id means that etcd has not granted the lease yet.
       if (shared.id === '') await this.#waitFor(shared, remaining());
       if (shared.id !== '') return shared;
       shared.ended += 1;
     }
-    const nowMs = this.#connection.clock.nowMs();
-    const widthMs = nowMs < this.#lastGrantMs + quietMs ? widthFor(ttlMs) : widthsMs[0];
-    const fromMs = Math.floor(this.#expiryOf(ttlMs));
-    const grantedMs = Math.ceil((ttlMs + widthMs) / 1_000) * 1_000;
-    const lease = new TtlLease(nowMs, grantedMs, { fromMs, toMs: fromMs + widthMs });
-    lease.taken = 1;
-    lease.keys = keys;
+    const nowMs = clock.nowMs();
+    const isNarrow = nowMs >= this.#lastGrantMs + quietMs && ttlMs <= narrowTtlMsMax;
+    const expiryMs = this.#expiryOf(ttlMs);
+    const window = windowAround(expiryMs, isNarrow ? widthsMs[0] : widthFor(ttlMs));
+    const grantedMs = Math.ceil((ttlMs + (window.toMs - expiryMs)) / 1_000) * 1_000;
+    const lease = new TtlLease(this.#connection, grantedMs, window);
+    lease.take(keys, nowMs + ttlMs);
     this.#lastGrantMs = nowMs;
     this.#pool.add(lease);
     const granting = this.#grant(lease, grantedMs, remaining);
@@ -109,23 +113,23 @@ export class TtlLeases {
   }
 
   /**
-   * Asks etcd for the lease. Resolves to false if all ids that it tried are in use. An existing
-   * lease with the same id can't be reused, because the store that granted it may revoke it as
-   * empty.
+   * Asks etcd for the lease. Resolves to false if the window is the narrowest and the id was in
+   * use, so that the caller tries a wider one. An existing lease with the same id can't be reused,
+   * because the store that granted it may revoke it as empty.
    */
   async #grant(lease: TtlLease, ttlMs: number, remaining: () => CheckedCall): Promise<boolean> {
-    for (let tries = 0; tries < 4; tries += 1) {
-      this.#serial += 1;
-      const id = leaseIdOf(lease.window, this.#serial);
+    const { window } = lease;
+    for (let tries = 0; ; tries += 1) {
+      const serial = this.#connection.prng.int(0, serials - 1);
+      const id = tries < idsTriedMax ? leaseIdOf(window, serial) : undefined;
       try {
-        const granted = await grantLease(this.#connection, { ...remaining(), ttlMs }, id);
-        lease.id = granted.id;
-        lease.endMs = granted.endMs;
+        const grant = await grantLease(this.#connection, { ...remaining(), ttlMs }, id);
+        this.#pool.granted(lease, grant);
         return true;
       } catch (error) {
         if (etcdErrorIn(error) !== 'leaseExists') throw error;
+        if (window.toMs - window.fromMs === widthsMs[0]) return false;
       }
     }
-    return false;
   }
 }

@@ -5,18 +5,40 @@
  *
  * etcd keeps a lease until it expires, even if all its keys were replaced long before. The pool
  * therefore checks each lease at growing intervals, and hands it to `empty-leases.ts` to be revoked
- * if it appears to have no keys. The checks continue until the lease is revoked, so they also retry
- * a failed revoke.
+ * if it appears to have no keys.
+ *
+ * A revoke names only an id, and once a lease is gone, etcd grants its id to any store that asks.
+ * A revoke from this pool nevertheless can't hit the lease of another store:
+ *
+ * 1. The lease was this store's, because etcd confirmed the grant, and refuses an id that is in
+ *    use. If the response to a grant is lost, the retry is refused, and that lease is left to
+ *    expire. So is a lease that a delayed copy of a grant creates.
+ * 2. The lease still exists when the revoke is sent. It can't have expired, by the monotonic clock,
+ *    and no store revokes a lease of another. If etcd reports the lease as missing, or was restored
+ *    from a backup, the pool gives the lease up.
+ * 3. At most one revoke can reach etcd. It is sent again only if etcd has rejected it, or it never
+ *    left this process. If its outcome is unknown, the lease is left to expire.
+ * 4. While that revoke is delayed, the lease keeps its id in use. If the lease expires first, its
+ *    window has ended, so every key that can get the id afterwards has already expired.
+ * 5. A late put can't attach a key to a later lease with this id. A write whose outcome is unknown
+ *    prevents the revoke, so the id becomes free only by expiring, and then step 4 applies.
+ *
+ * Three events are beyond a client's control: an operator revokes the lease between two checks, a
+ * proxy repeats the revoke, or the revoke outlasts the lease while the clocks of two stores
+ * disagree. Each does harm only if another store also draws the same id, of two million for
+ * a long TTL.
  */
 
 import type { LeaseId } from '../../api/store.js';
 import type { Timer } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
+import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
-import { EmptyLeases, listsNoKey } from './empty-leases.js';
+import { WriteAttempts } from '../writes/attempts.js';
+import { EmptyLeases, listingOf } from './empty-leases.js';
 import { type ExpiryWindow, widthFor, widthsMs } from './expiry-window.js';
-import { revokeLease } from './lease.js';
+import { type Grant, revokeTimeoutMs } from './lease.js';
 
 /**
  * The fraction of its TTL during which a lease accepts new keys. It is small because a new leader
@@ -26,6 +48,7 @@ const sharedPart = 1 / 20;
 const sharedMs = { min: 1_000, max: 600_000 } as const;
 /** The factor by which a lease's age grows from one check to the next. */
 const checkFactor = 8;
+const revokeCall = { timeoutMs: revokeTimeoutMs, signal: undefined, node: undefined };
 
 /** The client-side state of one lease that keys with a TTL share. */
 export class TtlLease {
@@ -47,6 +70,8 @@ export class TtlLease {
   isWritten = false;
   /** Whether etcd has responded to a check of this lease. */
   isChecked = false;
+  /** Whether a revoke is in flight, or may have reached etcd. */
+  isRevoked = false;
   timer: Timer | undefined;
   readonly beganMs: number;
   /** The time until which further writes may join the lease. */
@@ -54,14 +79,41 @@ export class TtlLease {
   /** The period in which the lease's keys expire. */
   readonly window: ExpiryWindow;
   readonly slot: string;
+  readonly #connection: Connection;
+  /** The history of etcd in which the lease is granted. A restore from a backup replaces it. */
+  readonly #timeline: unknown;
+  /** The time at which the last TTL of the lease's keys runs out, on the local clock. */
+  #expiryMs = -Infinity;
 
-  constructor(beganMs: number, grantedMs: number, window: ExpiryWindow) {
+  constructor(connection: Connection, grantedMs: number, window: ExpiryWindow) {
     const { min, max } = sharedMs;
+    const beganMs = connection.clock.nowMs();
+    this.#connection = connection;
+    this.#timeline = connection.restores.timeline;
     this.beganMs = beganMs;
     this.endMs = beganMs + grantedMs;
     this.sharedUntilMs = beganMs + Math.min(max, Math.max(min, grantedMs * sharedPart));
     this.window = window;
     this.slot = slotOf(window.fromMs, window.toMs - window.fromMs);
+  }
+
+  /** Whether the keys with this id are certain to have expired, whatever the wall clock says. */
+  get haveKeysExpired(): boolean {
+    return this.isOwnFor(0) && this.#expiryMs <= this.#connection.clock.nowMs();
+  }
+
+  /** Whether the id is certain to name this store's lease for another `ms` milliseconds. */
+  isOwnFor(ms: number): boolean {
+    const { clock, restores } = this.#connection;
+    const exists = !this.isRevoked && clock.nowMs() + ms < this.endMs;
+    return exists && restores.timeline === this.#timeline;
+  }
+
+  /** Gives the lease to a write whose keys expire at `expiryMs` on the local clock. */
+  take(keys: number, expiryMs: number): void {
+    this.taken += 1;
+    this.keys += keys;
+    this.#expiryMs = Math.max(this.#expiryMs, expiryMs);
   }
 }
 
@@ -111,9 +163,20 @@ export class TtlPool {
     if (oldest) this.forget(oldest);
   }
 
+  /** Records that etcd has confirmed the grant of a lease. */
+  granted(lease: TtlLease, { id, endMs }: Grant): void {
+    lease.id = id;
+    lease.endMs = endMs;
+    // etcd had no lease with this id, so an earlier one of this store is gone.
+    const earlier = this.#connection.ownLeases.get(id);
+    if (earlier instanceof TtlLease) this.forget(earlier);
+    if (this.#all.has(lease)) this.#connection.ownLeases.set(id, lease);
+  }
+
   forget(lease: TtlLease): void {
     lease.timer?.[Symbol.dispose]();
-    this.#all.delete(lease);
+    if (!this.#all.delete(lease)) return;
+    this.#connection.ownLeases.delete(lease.id);
     this.#empty.delete(lease.id);
     this.#stopSharing(lease);
   }
@@ -129,7 +192,7 @@ export class TtlPool {
     for (const lease of this.#all) {
       lease.timer?.[Symbol.dispose]();
       if (!this.#isIdle(lease)) continue;
-      if (!lease.isWritten) steps.push(revokeLease(this.#connection, lease.id));
+      if (!lease.isWritten) steps.push(this.#revoke(lease));
       else if (!lease.isChecked) steps.push(this.#check(lease));
     }
     await this.#empty.close(Promise.allSettled(steps)).catch(() => undefined);
@@ -145,8 +208,7 @@ export class TtlPool {
     const atAge = (): void => {
       const nowMs = clock.nowMs();
       this.#scheduleCheck(lease, checkFactor * Math.max(ageMs, nowMs - lease.beganMs));
-      if (nowMs > lease.sharedUntilMs && lease.endMs < nowMs + this.#limits.shortLeaseMs)
-        this.forget(lease);
+      if (nowMs > lease.sharedUntilMs && nowMs >= lease.endMs) this.forget(lease);
       // If the check fails, a later one follows or the lease expires.
       else if (this.#isIdle(lease)) this.#check(lease).catch(() => undefined);
     };
@@ -165,11 +227,27 @@ export class TtlPool {
 
   async #check(lease: TtlLease): Promise<void> {
     const { id, taken } = lease;
-    const seemsEmpty = await listsNoKey(this.#connection, id);
+    const listing = await listingOf(this.#connection, id);
     lease.isChecked = true;
-    if (!seemsEmpty || taken !== lease.taken || !this.#all.has(lease)) return;
+    if (listing === 'missing') this.forget(lease);
+    if (listing !== 'empty' || taken !== lease.taken || !this.#all.has(lease)) return;
     this.#stopSharing(lease);
-    this.#empty.add(id, () => this.forget(lease));
+    this.#empty.add(id, { revoke: () => this.#revoke(lease), forget: () => this.forget(lease) });
+  }
+
+  /** Revokes an empty lease, unless the id might name another one by the time etcd gets to it. */
+  async #revoke(lease: TtlLease): Promise<void> {
+    if (!this.#all.has(lease) || !lease.isOwnFor(revokeTimeoutMs)) return;
+    lease.isRevoked = true;
+    // These attempts are not repeatable, so the connection stops at the first one in doubt.
+    const attempts = new WriteAttempts();
+    try {
+      await this.#connection.call('leaseRevoke', { id: lease.id }, revokeCall, attempts);
+    } catch (error) {
+      // After a certain rejection, the next check tries again.
+      lease.isRevoked = attempts.isInDoubt || etcdErrorIn(error) === 'leaseNotFound';
+    }
+    if (lease.isRevoked) this.forget(lease);
   }
 }
 

@@ -90,7 +90,7 @@ export class RangeDelete {
    * many attempts that takes.
    */
   async runGuarded(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
-    await this.#expiry.deleteIn([span]).catch(notWritten);
+    await this.#expiry.deleteIn([span], 'overwrite').catch(notWritten);
     let pieces = {
       kind: 'pieces',
       spans: [span],
@@ -114,7 +114,7 @@ export class RangeDelete {
       failure: [{ range: { ...span, countOnly: true } }],
     });
     if (succeeded || responses?.[0]?.range?.count === 0) return;
-    await this.#expiry.deleteIn([span]).catch(notWritten);
+    await this.#expiry.deleteIn([span], 'overwrite').catch(notWritten);
     const { limits } = this.#connection;
     for (let attempts = 0; attempts < limits.strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);

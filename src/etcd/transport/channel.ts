@@ -44,6 +44,8 @@ export interface ChannelSource {
   readonly proxyNote?: string | undefined;
   /** Creates a channel, which connects when it gets its first request. */
   dial(): GrpcChannel;
+  /** Reads etcd's wall clock, in whole seconds (`DateReader`). */
+  readDate(signal: AbortSignal): Promise<number>;
 }
 
 /** The value of gRPC's `connectivityState.READY`. */

@@ -4,8 +4,11 @@
  *
  * For each key or range whose presence matters to the write, the transaction gets an extra
  * comparison that fails if a key there is due. If the transaction fails, the due keys are deleted
- * and the write is sent again. A write therefore needs no extra request unless it finds a due key,
- * or is too large to include the comparisons and has to check for due keys first.
+ * and the write is sent again. If etcd does not confirm that they have expired, only a write that
+ * replaces or deletes them regardless goes ahead (`Purpose`).
+ *
+ * A write therefore needs no extra request unless it finds a due key, or is too large to include
+ * the comparisons and has to check for due keys first.
  */
 import { bytesOfWrite } from '../../api/write-limits.js';
 import {
@@ -14,6 +17,7 @@ import {
   writeCountOf,
 } from '../connection/transaction-parts.js';
 import { type EtcdSpan, isOneKey, type KeySpace, nameOf } from '../key-space.js';
+import type { Purpose } from '../leases/expired-keys.js';
 import type { Expiry } from '../leases/expiry.js';
 import type { Outgoing } from '../protobuf/messages.js';
 import type { Conditions, Found } from './conditions.js';
@@ -32,16 +36,21 @@ export interface GuardedWrite {
   readonly isCounted: boolean;
 }
 
+interface Guard {
+  readonly span: EtcdSpan;
+  readonly purpose: Purpose;
+}
+
 export class LiveGuards {
   readonly #expiry: Expiry;
   readonly #comparisonsMax: number;
   /** The spans that may still contain a due key. */
-  #spans: readonly EtcdSpan[];
+  #guards: readonly Guard[];
 
   constructor(write: GuardedWrite, expiry: Expiry) {
     const { operations } = write;
     this.#expiry = expiry;
-    this.#spans = spansOf(write);
+    this.#guards = guardsOf(write);
     const sizeOf = (one: EtcdOperation): number => (one.kind === 'pieces' ? 0 : bytesOfWrite(one));
     const isLarge = operations.reduce((sum, one) => sum + sizeOf(one), 0) > largeBytes;
     const writes = operations.reduce((sum, one) => sum + writeCountOf(one), 0);
@@ -50,7 +59,7 @@ export class LiveGuards {
 
   /** The comparisons to add to the next attempt. */
   get compare(): Outgoing<'Compare'>[] {
-    return this.#spans.map((span) => this.#expiry.noneDue(span));
+    return this.#guards.map(({ span }) => this.#expiry.noneDue(span));
   }
 
   /**
@@ -58,13 +67,18 @@ export class LiveGuards {
    * comparisons and one for an idempotency key.
    */
   fitBeside(count: number): boolean {
-    const { length } = this.#spans;
+    const { length } = this.#guards;
     return length === 0 || length + count <= this.#comparisonsMax;
   }
 
   /** Deletes the due keys, after which no comparisons are needed. */
   async deleteDue(): Promise<void> {
-    await this.#expiry.deleteIn(this.#spans);
+    for (const [purpose, guards] of Map.groupBy(this.#guards, (guard) => guard.purpose)) {
+      await this.#expiry.deleteIn(
+        guards.map(({ span }) => span),
+        purpose,
+      );
+    }
     this.drop();
   }
 
@@ -73,17 +87,17 @@ export class LiveGuards {
    * keys whose state that response already shows.
    */
   async deleteUnseen(conditions: Conditions, found: Found): Promise<void> {
-    this.#spans = this.#spans.filter(
-      (span) => !isOneKey(span) || !conditions.reveals(span.key, found),
+    this.#guards = this.#guards.filter(
+      ({ span }) => !isOneKey(span) || !conditions.reveals(span.key, found),
     );
     await this.deleteDue();
   }
 
   /** Omits the comparisons from further attempts. Returns whether there were any. */
   drop(): boolean {
-    const hasSpans = this.#spans.length > 0;
-    this.#spans = [];
-    return hasSpans;
+    const hasGuards = this.#guards.length > 0;
+    this.#guards = [];
+    return hasGuards;
   }
 }
 
@@ -92,20 +106,23 @@ export class LiveGuards {
  * absent is omitted, because the write's own comparison already fails if the key is due. So is the
  * key of a `set` without options, to keep the most common write cheap.
  */
-function spansOf(write: GuardedWrite): EtcdSpan[] {
-  const ranges: EtcdSpan[] = [];
-  const keys = new Map<string, EtcdSpan | undefined>();
+function guardsOf(write: GuardedWrite): Guard[] {
+  const ranges: Guard[] = [];
+  const keys = new Map<string, Guard | undefined>();
   for (const one of write.operations) {
     const span = spanOf(one, write);
     if (span === undefined) continue;
-    if (!isOneKey(span)) ranges.push(span);
-    else if (!keys.has(nameOf(span.key))) {
+    const isOverwrite = one.kind === 'delete' || (one.kind === 'set' && !one.keepTtl);
+    const purpose = isOverwrite ? 'overwrite' : 'condition';
+    const name = nameOf(span.key);
+    if (!isOneKey(span)) ranges.push({ span, purpose });
+    else if (!keys.has(name) || (keys.get(name)?.purpose === 'overwrite' && !isOverwrite)) {
       const isAbsent =
         (one.kind === 'check' && one.revision === 0) || (one.kind === 'value' && !one.expected);
-      keys.set(nameOf(span.key), isAbsent ? undefined : { key: span.key, rangeEnd: noEnd });
+      keys.set(name, isAbsent ? undefined : { span: { key: span.key, rangeEnd: noEnd }, purpose });
     }
   }
-  return [...ranges, ...keys.values()].filter((span) => span !== undefined);
+  return [...ranges, ...keys.values()].filter((guard) => guard !== undefined);
 }
 
 function spanOf(one: EtcdOperation, { space, isCounted }: GuardedWrite): EtcdSpan | undefined {

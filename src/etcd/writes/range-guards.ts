@@ -55,7 +55,7 @@ export function stateOf(
     for await (const page of keyPages(read, span, 0, limits)) {
       revision = page.revision;
       const due = await expiry.dueIn({ ...page, keysOnly: true });
-      await expiry.delete(due);
+      await expiry.delete(due, 'condition');
       hasExpired ||= due.length > 0;
       for (const kv of hasExpired ? [] : page.kvs) {
         if (hidesLocks && page.locks.has(kv)) continue;

@@ -238,7 +238,7 @@ export class Writer {
       const due = kvs.filter((kv) => expiry.isDue(kv));
       const alive = kvs.filter((kv) => !expiry.isDue(kv));
       const byName = new Map(alive.map((kv) => [nameOf(kv.key), kv]));
-      if (due.length > 0) await expiry.delete(due);
+      if (due.length > 0) await expiry.delete(due, 'condition');
       else {
         const entries = this.#failedEntries(operations, byName, { isStale });
         if (entries) return { succeeded, revision, entries, deleted: 0, sums };

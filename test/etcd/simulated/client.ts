@@ -4,7 +4,7 @@
  */
 import { EventEmitter } from 'node:events';
 import type { Prng } from '../../../src/base/prng.js';
-import type { Clock, Timer } from '../../../src/base/time/clock.js';
+import { type Clock, sleep, type Timer } from '../../../src/base/time/clock.js';
 import type { EtcdEnvironment } from '../../../src/etcd/environment.js';
 import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
 import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.js';
@@ -30,6 +30,8 @@ export interface ClientSetup {
   readonly members?: readonly Member[];
   /** The maximum latency of a message without a fault. Default 0. */
   readonly latencyMsMax?: number;
+  /** Limits the lease ids of an expiry window, so that stores draw the same ones. Default: all. */
+  readonly leaseIds?: number;
 }
 
 const methodsByPath = new Map(Object.entries(methods).map(([name, [path]]) => [path, name]));
@@ -52,7 +54,8 @@ export class SimulatedClient {
   readonly #members: Map<string, Member>;
 
   constructor(etcd: SimulatedEtcd, setup: ClientSetup) {
-    const { clock, members = etcd.members, limits = etcdLimits } = setup;
+    const { clock, members = etcd.members, limits = etcdLimits, leaseIds = Infinity } = setup;
+    const ids = setup.prng.fork(`lease ids ${etcd.clients++}`);
     this.etcd = etcd;
     this.clock = clock;
     this.#setup = setup;
@@ -61,11 +64,13 @@ export class SimulatedClient {
       clock,
       limitClock: clock,
       wallOffsetMs: () => wallOriginMs + this.skewMs,
+      prng: { int: (min, max) => ids.int(min, Math.min(max, leaseIds - 1)) },
       limits,
       network: etcd.network,
       seen: new Map(),
       dialerOf: (address, { answerBytesMax }) => ({
         dial: () => new SimulatedChannel(this, this.#members.get(address), answerBytesMax),
+        readDate: (signal) => this.#readDate(this.#members.get(address), signal),
       }),
       newMetadata: () => new Metadata(),
     };
@@ -93,6 +98,20 @@ export class SimulatedClient {
     let delayMs = latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
     for (const hazard of this.hazards) delayMs += hazard(direction, method);
     return delayMs;
+  }
+
+  /** Imitates an HTTP request for the `Date` header, on a connection of its own. */
+  async #readDate(member: Member, signal: AbortSignal): Promise<number> {
+    const travel = async (delayMs: number): Promise<void> => {
+      await sleep(this.clock, Math.min(delayMs, 60_000), { signal });
+      signal.throwIfAborted();
+    };
+    await travel(member.outage === 'hung' ? Infinity : this.delayMs('request'));
+    const { clock, skewMs, servesHttp } = this.etcd;
+    if (member.outage === 'down' || !servesHttp) throw new Error('socket hang up');
+    const dateMs = Math.floor((wallOriginMs + skewMs + clock.nowMs()) / 1_000) * 1_000;
+    await travel(this.delayMs('reply'));
+    return dateMs;
   }
 }
 

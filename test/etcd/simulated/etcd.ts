@@ -78,6 +78,12 @@ export class SimulatedEtcd {
   readonly weak: Weaknesses;
   leader: Member | undefined = this.members[0];
   term = 2;
+  /** How far the wall clock of the members is ahead. */
+  skewMs = 0;
+  /** Whether clients can read that clock. They can't behind a proxy that forwards only gRPC. */
+  servesHttp = true;
+  /** The number of clients so far, which gives each its own random lease ids. */
+  clients = 0;
   /** Runs before each request. It may throw an error, or return a replacement response. */
   before: (method: MethodName, request) => object | undefined = () => undefined;
   readonly #prng: Prng;

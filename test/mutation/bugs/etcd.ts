@@ -16,8 +16,8 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa 0.4.0',
     edits: [
       pool(
-        'this.#empty.add(id, () => this.forget(lease));',
-        'await revokeLease(this.#connection, id);',
+        'this.#empty.add(id, { revoke: () => this.#revoke(lease), forget: () => this.forget(lease) });',
+        'await this.#revoke(lease);',
       ),
     ],
   },
