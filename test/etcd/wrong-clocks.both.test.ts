@@ -157,6 +157,12 @@ onEtcd("once a store has read etcd's clock, an expired key hardly delays it", as
   t.true(delaysMs[0] <= 1_050 && delaysMs.at(-1) <= 10, `${delaysMs}`);
 });
 
+function loseRevokeReplies({ client: { hazards } }): () => void {
+  const hazard = (way, method) => (way === 'reply' && method === 'leaseRevoke' ? Infinity : 0);
+  hazards.add(hazard);
+  return () => hazards.delete(hazard);
+}
+
 /**
  * Runs stores with few lease ids, and some with wrong clocks, under faults. All keys have one of two
  * deadlines. Returns the acknowledged keys that were gone before theirs.
@@ -194,7 +200,7 @@ async function keysLostWith(seed: number): Promise<string[]> {
     while (clock.nowMs() < endMs) {
       const forMs = prng.pick([300, 4_000, 8_000]);
       const victim = { etcd, prng, client: prng.pick(clients), pause: () => () => {}, forMs };
-      const fault = prng.pick([faults['lost revoke replies'], prng.pick(Object.values(faults))]);
+      const fault = prng.pick([loseRevokeReplies, prng.pick(Object.values(faults))]);
       const heal = fault(victim);
       await sleep(clock, forMs);
       heal?.();

@@ -49,9 +49,6 @@ const outage =
 export const faults = {
   'lost requests': lost('request'),
   'lost replies': lost('reply'),
-  'lost revoke replies': hazard(
-    () => (direction, method) => (direction === 'reply' && method === 'leaseRevoke' ? Infinity : 0),
-  ),
   'late requests': late('request'),
   'late replies': late('reply'),
   'cut off': hazard(() => () => Infinity),
