@@ -6,17 +6,24 @@
  *
  * Each call is a `Turn`, a node in a dependency graph. A turn follows the latest earlier turn for
  * each of its keys, and any earlier turn whose range it overlaps. It starts when all of those have
- * been released and a concurrency slot is free.
+ * been released and a concurrency slot is free (`connection/waiting-line.ts`).
+ *
+ * After an outage or an overload, the oldest call that waits for a key is always about to time out.
+ * If each call started in that state, it would fail in flight and use up the time of the next, and
+ * the key would never recover. When a running call times out, the calls behind it that are short of
+ * time therefore give up their turns, except the last. They are never sent, and time out as usual.
  */
 
 import { type CheckedCall, remainderOf } from '../api/call-options.js';
 import { type OutstandingBytes, overloaded } from '../api/client-limits.js';
 import type { KeySpan } from '../api/operation.js';
 import { failureOf } from '../api/write-outcome.js';
-import { RaftError } from '../base/errors.js';
+import { isRaftError, RaftError } from '../base/errors.js';
+import { Link } from '../base/memory/linked-list.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import type { Clock } from '../base/time/clock.js';
 import { bufferOf } from '../protocol/bytes.js';
+import { lateMsOf, WaitingLine } from './connection/waiting-line.js';
 import type { EtcdLimits } from './limits.js';
 
 export interface CallQueueParts {
@@ -51,21 +58,30 @@ export type Task<Call, T> = (call: Call, previous?: unknown) => Promise<T>;
  * One call's position in the queue. Keys are latin1 strings, with one character per byte, so that
  * they compare in the same order as the bytes.
  */
-interface Turn {
+class Turn extends Link {
   readonly keys: readonly string[];
   readonly range: { readonly start: string; readonly end: string } | undefined;
   /** The number of earlier turns that this one is still waiting for. */
-  ahead: number;
+  ahead = 0;
   followers: Turn[] | undefined;
   /**
    * Starts the waiting call. Cleared if the call times out or is aborted, but the turn stays in the
    * graph so that its neighbors keep their order.
    */
   begin: (() => void) | undefined;
+  /** From this time on, the waiting call is short of time. */
+  lateMs: number = Number.POSITIVE_INFINITY;
   /** The result of the turn that released this one last, which is passed to this turn's task. */
   previous: unknown;
   /** The number of concurrency slots that the call occupies while it runs. */
   readonly slots: number;
+
+  constructor(keys: Turn['keys'], range: Turn['range'], slots: number) {
+    super();
+    this.keys = keys;
+    this.range = range;
+    this.slots = slots;
+  }
 }
 
 /**
@@ -85,18 +101,15 @@ export class CallQueue {
   /** The most recent turn for each key. */
   readonly #last = new Map<string, Turn>();
   readonly #ranges = new Set<Turn>();
-  /**
-   * Turns that are waiting only for a free slot, oldest first. `#nextReady` is reused, because a
-   * new iterator would have to skip all the deleted entries.
-   */
-  readonly #ready = new Set<Turn>();
-  readonly #nextReady = this.#ready.values();
+  /** The turns that are waiting only for a free slot. */
+  readonly #ready: WaitingLine<Turn>;
   #freeSlots: number;
   #waiting = 0;
 
   constructor(parts: CallQueueParts) {
     const { runningMax } = parts.limits;
     this.#parts = parts;
+    this.#ready = new WaitingLine(parts.clock);
     this.#freeSlots =
       parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
   }
@@ -120,30 +133,35 @@ export class CallQueue {
     if (this.#waiting >= waitingMax) throw overloaded(waitingMax);
     const turn = this.#join(queued);
     let { call } = queued;
+    const { clock } = this.#parts;
+    /** The time at which the call will have run as long as it has waited. */
+    let evenMs = Number.NEGATIVE_INFINITY;
     if (turn.ahead === 0 && this.#freeSlots > 0) this.#freeSlots -= turn.slots;
-    else call = await this.#wait(turn, queued);
+    else {
+      const joinedMs = clock.nowMs();
+      call = await this.#wait(turn, queued);
+      evenMs = 2 * clock.nowMs() - joinedMs;
+    }
     let result: T | undefined;
+    let timedOutAtMs: number | undefined;
     try {
       result = await task(call, turn.previous);
       return result;
+    } catch (error) {
+      if (isRaftError(error, 'RAFT_TIMEOUT')) timedOutAtMs = clock.nowMs();
+      if (call.signal?.aborted && clock.nowMs() < evenMs) this.#ready.preferNewest();
+      throw error;
     } finally {
       this.#freeSlots += turn.slots;
-      this.#leave(turn, result);
+      this.#leave(turn, result, timedOutAtMs);
     }
   }
 
   /** Creates the turn for a call, and links it behind the earlier turns that it conflicts with. */
   #join({ keys = [], range: span, bytes = 0 }: QueuedCall<unknown>): Turn {
     const range = span && { start: textOf(span.start), end: span.end ? textOf(span.end) : noEnd };
-    const turn: Turn = {
-      keys: keys.map(textOf),
-      range,
-      ahead: 0,
-      followers: undefined,
-      begin: undefined,
-      previous: undefined,
-      slots: 1 + (this.#parts.outstanding.hasBudget ? Math.floor(bytes / slotBytes) : 0),
-    };
+    const slots = 1 + (this.#parts.outstanding.hasBudget ? Math.floor(bytes / slotBytes) : 0);
+    const turn = new Turn(keys.map(textOf), range, slots);
     for (const other of this.#ranges) if (overlaps(other, turn)) follow(other, turn);
     if (range) {
       // This turn replaces the keys and ranges that it covers: later turns only need to follow it.
@@ -176,9 +194,15 @@ export class CallQueue {
     // rejected.
     const heapBytes = bytes > 0 ? waitingBytes : 0;
     const left = remainderOf(call, clock);
-    if (turn.ahead === 0) this.#ready.add(turn);
-    return new Promise((resolve, reject) => {
+    turn.lateMs = lateMsOf(clock.nowMs(), call.timeoutMs);
+    try {
       if (bytes > 0) outstanding.admit();
+    } catch (error) {
+      if (turn.ahead === 0) this.#leave(turn, undefined);
+      throw error;
+    }
+    return new Promise((resolve, reject) => {
+      if (turn.ahead === 0) this.#ready.push(turn);
       let deadline: CallDeadline | undefined;
       const end = (): void => {
         turn.begin = undefined;
@@ -200,36 +224,39 @@ export class CallQueue {
         onReach: (reason) => {
           end();
           reject(failureOf(reason, 'rejected'));
+          if (!turn.isListed) return;
+          this.#ready.giveUp(turn);
+          this.#leave(turn, turn.previous);
         },
       });
       if (turn.begin === undefined) deadline[Symbol.dispose]();
     });
   }
 
-  /** Releases a turn, and starts the turns that were waiting for it or for a slot. */
-  #leave(first: Turn, result: unknown): void {
-    this.#release(first, result);
-    while (this.#freeSlots > 0 && this.#ready.size > 0) {
-      const turn = this.#nextReady.next().value as Turn;
-      this.#ready.delete(turn);
-      if (turn.begin === undefined) {
-        this.#release(turn, turn.previous);
-      } else {
-        this.#freeSlots -= turn.slots;
-        turn.begin();
+  /**
+   * Releases a turn, and starts the turns that were waiting for it or for a slot. `timedOutAtMs` is
+   * given if the turn's call timed out while it was running.
+   */
+  #leave(first: Turn, result: unknown, timedOutAtMs = Number.NEGATIVE_INFINITY): void {
+    const released = [first];
+    for (const turn of released) {
+      for (const key of turn.keys) if (this.#last.get(key) === turn) this.#last.delete(key);
+      this.#ranges.delete(turn);
+      for (const follower of turn.followers ?? []) {
+        follower.previous = result;
+        follower.ahead -= 1;
+        if (follower.ahead > 0) continue;
+        const isSkipped = follower.followers !== undefined && follower.lateMs <= timedOutAtMs;
+        if (follower.begin === undefined || isSkipped) released.push(follower);
+        else this.#ready.push(follower);
       }
+      turn.followers = undefined;
     }
-  }
-
-  #release(turn: Turn, result: unknown): void {
-    for (const key of turn.keys) if (this.#last.get(key) === turn) this.#last.delete(key);
-    this.#ranges.delete(turn);
-    for (const follower of turn.followers ?? []) {
-      follower.previous = result;
-      follower.ahead -= 1;
-      if (follower.ahead === 0) this.#ready.add(follower);
+    while (this.#freeSlots > 0 && !this.#ready.isEmpty) {
+      const turn = this.#ready.take() as Turn;
+      this.#freeSlots -= turn.slots;
+      turn.begin?.();
     }
-    turn.followers = undefined;
   }
 }
 

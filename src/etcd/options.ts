@@ -77,8 +77,8 @@ export interface EtcdOptions {
   readonly watchesMax?: number;
   /**
    * Adds a hidden idempotency key to each write, so that the store can resend the write safely. A
-   * write that has failed is never applied after a later write of the same store, and its error's
-   * `settle()` method can determine whether it was applied. With `false`, writes are faster
+   * write that has failed is never applied after the store's next write to the same key, and its
+   * error's `settle()` method can determine whether it was applied. With `false`, writes are faster
    * (docs/benchmarks.md has figures), but a write that loses its connection fails immediately, its
    * outcome stays unknown, and it may still undo a later write. The adapters and the cache use
    * idempotency keys even then. Default: true.

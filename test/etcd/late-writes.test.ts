@@ -4,6 +4,7 @@
  * later write has succeeded. Also tests the footprint of the hidden keys that make this possible.
  */
 import test from 'ava';
+import { sleep } from '../../src/base/time/clock.js';
 import { openQueue } from '../../src/features/queue/index.js';
 import { all } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
@@ -92,6 +93,25 @@ for (const [ending, prepare] of Object.entries(endings)) {
     }
   });
 }
+
+test.serial(
+  'a commit that outlasts its transaction precedes later writes to its keys',
+  async (t) => {
+    const { etcd, store, network, delay } = await stage();
+    const slowly = async (tx) => {
+      tx.set('k/new', 2);
+      await sleep(etcd.clock, 400);
+    };
+    const { failing } = await delay(() => store.transaction(slowly, { timeoutMs: 500 }));
+    t.like(await etcd.until(failing), { code: 'RAFT_TIMEOUT', details: { outcome: 'unknown' } });
+    network.isSlow = false;
+
+    await etcd.until(store.delete('k/new'));
+
+    await etcd.pass(lateMs);
+    t.false(await etcd.until(store.has('k/new')));
+  },
+);
 
 /** Makes a `set` give up while it is on its way, and lets later requests arrive in time. */
 async function abandonSet({ etcd, store, network, delay }) {

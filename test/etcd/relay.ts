@@ -216,6 +216,7 @@ export class Balancer {
   address = '';
   choose: () => string;
   readonly #sockets = new Set<Socket>();
+  #isBlackHole = false;
 
   private constructor(choose: () => string) {
     this.choose = choose;
@@ -224,6 +225,7 @@ export class Balancer {
   static async before(t: ExecutionContext, choose: () => string): Promise<Balancer> {
     const balancer = new Balancer(choose);
     const server = createServer({ noDelay: true }, (socket) => {
+      if (balancer.#isBlackHole) return void socket.resume();
       const [host = '', port] = balancer.choose().split(':');
       const upstream = connect({ host, port: Number(port), noDelay: true }).on('error', ignore);
       upstream.on('close', () => socket.destroy());
@@ -237,6 +239,18 @@ export class Balancer {
 
   get url(): string {
     return `etcd://${this.address}`;
+  }
+
+  /**
+   * Silently discards the requests of all connections, including those that are opened before the
+   * returned function is called. These connections never work again.
+   */
+  blackHole(): () => void {
+    this.#isBlackHole = true;
+    for (const socket of this.#sockets) socket.unpipe().resume();
+    return () => {
+      this.#isBlackHole = false;
+    };
   }
 
   /** Closes all connections. */

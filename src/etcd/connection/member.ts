@@ -42,6 +42,12 @@ const loginTimeoutMs = 10_000;
  */
 const redialMs = { min: 250, max: 8_000 } as const;
 /**
+ * The age at which a connection that is still not established may always be replaced. It may never
+ * recover from the outage in which it was opened. A handshake takes at most three round trips, and a
+ * member whose round trip exceeds a second is unusable anyway.
+ */
+const handshakeMsMax = 3_000;
+/**
  * The connection for large pages is replaced after being idle this long. A NAT may drop an idle
  * connection, and etcd does not allow pings on a connection without active requests.
  */
@@ -141,7 +147,8 @@ export class EtcdMember {
    */
   redial(): void {
     const nowMs = this.#clock.nowMs();
-    if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redials.pauseMs) return;
+    const ageMs = Math.min(this.#redials.pauseMs, this.isConnected ? Infinity : handshakeMsMax);
+    if (this.#isClosed || nowMs < this.#dialedAtMs + ageMs) return;
     this.#client.close();
     this.#closePageChannel();
     this.#client = this.#dialer.dial();

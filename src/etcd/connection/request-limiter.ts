@@ -1,6 +1,6 @@
 /**
  * Limits how many requests the etcd-backed store has in flight. A request takes a slot (`Slot`) or
- * waits in a queue for one. The queue is FIFO, but switches to LIFO under sustained overload.
+ * waits for one (`waiting-line.ts`).
  *
  * The first attempt of a request times out after one second. Without a limit, if this thread needed
  * more than a second to process a burst, every request in the burst would time out. The retries
@@ -9,6 +9,7 @@
 import { Link, LinkedList } from '../../base/memory/linked-list.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
+import { lateMsOf, WaitingLine } from './waiting-line.js';
 
 /**
  * A request loses its slot after this long, because it may be stuck at a member that other requests
@@ -33,7 +34,6 @@ class Slot extends Link implements Disposable {
 }
 
 class Waiter extends Link {
-  /** From this time on, the waiter has less time left than an attempt should get. */
   readonly lateMs: number;
   readonly resolve: (slot: Slot | undefined) => void;
 
@@ -47,13 +47,14 @@ class Waiter extends Link {
 export class RequestLimiter {
   readonly #clock: Clock;
   readonly #slots = new LinkedList<Slot>();
-  readonly #waiters = new LinkedList<Waiter>();
+  readonly #waiters: WaitingLine<Waiter>;
   #free: number;
   /** Frees the slots of old requests. Runs only while requests are waiting. */
   #timer: Timer | undefined;
 
   constructor(clock: Clock, requestsMax: number) {
     this.#clock = clock;
+    this.#waiters = new WaitingLine(clock);
     this.#free = requestsMax;
   }
 
@@ -68,14 +69,17 @@ export class RequestLimiter {
    */
   wait(endMs: number, signal: AbortSignal | undefined): Promise<Disposable | undefined> {
     return new Promise((resolve) => {
-      const leftMs = Math.max(0, endMs - this.#clock.nowMs());
-      const waiter = new Waiter(endMs - Math.min(slotMsMax, leftMs / 2), (slot) => {
-        waiter.unlink();
+      const nowMs = this.#clock.nowMs();
+      const leftMs = Math.max(0, endMs - nowMs);
+      const waiter = new Waiter(lateMsOf(nowMs, leftMs), (slot) => {
         timer?.[Symbol.dispose]();
         listener?.[Symbol.dispose]();
         resolve(slot);
       });
-      const giveUp = (): void => waiter.resolve(undefined);
+      const giveUp = (): void => {
+        this.#waiters.giveUp(waiter);
+        waiter.resolve(undefined);
+      };
       const timer = leftMs < Infinity ? this.#clock.setTimer(leftMs, giveUp) : undefined;
       const listener = signal && onAbort(signal, giveUp);
       this.#waiters.push(waiter);
@@ -93,12 +97,7 @@ export class RequestLimiter {
   readonly #release = (slot: Slot): void => {
     slot.unlink();
     this.#free += 1;
-    const { first, last } = this.#waiters;
-    if (first === undefined) return;
-    // Serve the newest waiter if the oldest is short of time. Under sustained overload, FIFO order
-    // would send every request just before its deadline, and all of them would fail.
-    const next = this.#clock.nowMs() < first.lateMs ? first : last;
-    next?.resolve(this.#newSlot());
+    this.#waiters.take()?.resolve(this.#newSlot());
   };
 
   #watchOldest(): void {

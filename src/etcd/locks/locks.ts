@@ -24,6 +24,7 @@ import type { KeySpace } from '../key-space.js';
 import { withAttempts } from '../writes/attempts.js';
 import { isIdempotencyStem } from '../writes/idempotency-key-use.js';
 import type { Writer } from '../writes/writer.js';
+import { AbandonedLeases } from './abandoned-leases.js';
 import { HeldLock } from './held-lock.js';
 import { lockKeysIn, partsOf, type RangeReader, retryOnCompaction } from './lock-keys.js';
 import { type LockKey, LockQueue, untilGone, type WaitingCall } from './wait-queue.js';
@@ -62,9 +63,11 @@ export class EtcdLocks {
   readonly #queues = new Map<string, LockQueue>();
   /** The leases of this store's lock holders, by token. */
   readonly #held = new Map<number, Lease>();
+  readonly #abandoned: AbandonedLeases;
 
   constructor(parts: LockParts) {
     this.#parts = parts;
+    this.#abandoned = new AbandonedLeases(parts.connection.clock);
     this.#entering = new Semaphore(parts.connection.limits.enteringMax);
   }
 
@@ -93,8 +96,8 @@ export class EtcdLocks {
       }, deadline.signal);
       return await this.#wait(entry);
     } catch (error) {
-      // Revoking the lease deletes the key. If etcd is unreachable, both expire later.
-      lease?.close().catch(() => undefined);
+      // Revoking the lease deletes the key.
+      if (lease) void this.#abandoned.revoke(lease);
       // One of the writes may have been applied, but the outcome is still `rejected`: the caller
       // does not hold the lock and never will through this call.
       throw failureOf(error, 'rejected');
@@ -177,10 +180,7 @@ export class EtcdLocks {
     const token = mine.createRevision;
     const leave = async (): Promise<void> => {
       this.#held.delete(token);
-      await lease.close().then(
-        () => queue.forget(token),
-        () => undefined,
-      );
+      if (await this.#abandoned.revoke(lease)) queue.forget(token);
       queue.leave(token);
       if (queue.isEmpty && this.#queues.get(name) === queue) this.#queues.delete(name);
     };

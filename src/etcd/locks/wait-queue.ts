@@ -14,6 +14,7 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import type { Change } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
+import { untilAborted } from '../../base/time/call-deadline.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
@@ -54,6 +55,8 @@ export class LockQueue {
    */
   #known: LockKey[] = [];
   #knownTo = 0;
+  /** The running read of the queue. `ended` never rejects. */
+  #refresh: { readonly ended: Promise<void>; readonly controller: AbortController } | undefined;
 
   /** `stem` is the part of the queue's keys before the last slash. */
   constructor(connection: Connection, stem: Uint8Array) {
@@ -79,10 +82,11 @@ export class LockQueue {
   async wait(mine: LockKey, call: WaitingCall): Promise<boolean> {
     const token = mine.createRevision;
     await this.#waitUntilFirst(token, call.signal);
+    if (this.#refresh) await untilAborted(this.#refresh.ended, call.signal);
     const read = retryingReader(this.#connection, call);
     for (;;) {
       const knownTo = this.#knownTo;
-      const before = await retryOnCompaction(() => this.#findPredecessor(token, read));
+      const before = await retryOnCompaction(() => this.#findPredecessor(token, call));
       if (before === undefined) {
         const isFirstInQueue = this.#known[0]?.createRevision === token;
         if (isFirstInQueue && this.#knownTo > knownTo) return true;
@@ -102,6 +106,7 @@ export class LockQueue {
     if (!this.#wakers.delete(token)) return;
     this.#tokens.splice(this.#tokens.indexOf(token), 1);
     this.#wakers.get(this.#tokens[0] ?? 0)?.();
+    if (this.isEmpty) this.#refresh?.controller.abort();
   }
 
   /** Removes the key with this token from the cache, because it was deleted. */
@@ -138,9 +143,10 @@ export class LockQueue {
    * Finds the predecessor to wait for: the newest key that is older than `token` and may still
    * exist.
    */
-  async #findPredecessor(token: number, read: RangeReader): Promise<LockKey | undefined> {
+  async #findPredecessor(token: number, call: WaitingCall): Promise<LockKey | undefined> {
     const { keysForWaiter, lineChecksMax } = this.#connection.limits;
-    if (token > this.#knownTo) await this.#readIfShort(read);
+    const read = retryingReader(this.#connection, call);
+    if (token > this.#knownTo) await untilAborted(this.#startRefresh(call), call.signal);
     if (token <= this.#knownTo && this.#countBefore(token) <= lineChecksMax) {
       return this.#known[this.#countBefore(token) - 1];
     }
@@ -154,6 +160,22 @@ export class LockQueue {
     if (more) await this.#readAll(read);
     else this.#known.splice(0, this.#countBefore(token));
     return this.#known[this.#countBefore(token) - 1];
+  }
+
+  /**
+   * Reads the queue on behalf of all of this store's waiters. The read continues if the first waiter
+   * gives up. Under overload, each waiter has too little time left to finish the read by itself.
+   */
+  #startRefresh(call: WaitingCall): Promise<void> {
+    const controller = new AbortController();
+    const reading = this.#readIfShort(
+      retryingReader(this.#connection, { ...call, signal: controller.signal }),
+    );
+    const end = (): void => {
+      if (this.#refresh?.controller === controller) this.#refresh = undefined;
+    };
+    this.#refresh = { ended: reading.then(end, end), controller };
+    return reading;
   }
 
   #countBefore(token: number): number {

@@ -28,7 +28,9 @@ export interface ClientSetup {
   readonly limits?: EtcdLimits;
   /** Default: all three. */
   readonly members?: readonly Member[];
-  /** The maximum latency of a message without a fault. Default 0. */
+  /** The fixed part of the latency of a message. Default 0. */
+  readonly latencyMs?: number;
+  /** The maximum of the random part of the latency, without a fault. Default 0. */
   readonly latencyMsMax?: number;
   /** Limits the lease ids of an expiry window, so that stores draw the same ones. Default: all. */
   readonly leaseIds?: number;
@@ -94,8 +96,8 @@ export class SimulatedClient {
 
   /** Picks the latency of the next message. Most are short. */
   delayMs(direction: 'request' | 'reply', method?: MethodName): number {
-    const { prng, latencyMsMax = 0 } = this.#setup;
-    let delayMs = latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
+    const { prng, latencyMs = 0, latencyMsMax = 0 } = this.#setup;
+    let delayMs = latencyMs + latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
     for (const hazard of this.hazards) delayMs += hazard(direction, method);
     return delayMs;
   }

@@ -19,6 +19,8 @@ import { smallEtcdLimits } from './small-limits.js';
 export interface EtcdPlan {
   readonly weak?: Partial<Weaknesses>;
   readonly limits?: Partial<EtcdLimits>;
+  /** The time that every message of the stores of `run` takes, on top of a short random delay. */
+  readonly latencyMs?: number;
   /** The faults that `hurt` chooses from. */
   readonly faults?: readonly FaultName[];
 }
@@ -47,7 +49,8 @@ export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = 
   const clock = clockOfThread();
   const weak = { ...drawWeaknesses(prng.fork('weak')), ...plan.weak };
   const etcd = new SimulatedEtcd(clock, prng.fork('server'), weak);
-  const latencyMsMax = prng.pick([0.5, 2, 8]);
+  const { latencyMs } = plan;
+  const latencyMsMax = latencyMs ? 0.5 : prng.pick([0.5, 2, 8]);
   const some = Object.keys(faults).filter(() => prng.chance(2 / 3)) as FaultName[];
   const names = plan.faults ?? (some.length > 0 ? some : (['cut off'] as const));
   const own = new SimulatedClient(etcd, { clock, prng, members: [etcd.spared], latencyMsMax: 1 });
@@ -55,7 +58,13 @@ export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = 
   const limits = { ...drawLimits(prng, etcdLimits, smallEtcdLimits), ...plan.limits };
   const hurts: string[] = [];
   const storeOf = (name: string): EtcdStore => {
-    const setup = { clock: clockOfThread(), prng: prng.fork(name), latencyMsMax, limits };
+    const setup = {
+      clock: clockOfThread(),
+      prng: prng.fork(name),
+      latencyMs,
+      latencyMsMax,
+      limits,
+    };
     const { client = new SimulatedClient(etcd, setup), store } = threads.get(name) ?? {};
     if (!store || store.isClosed) threads.set(name, { client, store: client.store(options) });
     return threads.get(name).store;
