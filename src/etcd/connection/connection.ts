@@ -140,6 +140,9 @@ export class Connection {
     const { signal } = call;
     const endMs = this.clock.nowMs() + call.timeoutMs;
     const isRepeatable = write?.isRepeatable ?? true;
+    // A closing store sends its revokes again, in case they are lost. This one must not be sent again
+    // (`leases/ttl-pool.ts`), so it continues instead.
+    const isSpared = method === 'leaseRevoke' && !isRepeatable;
     let last: RaftError | undefined;
     let request: RequestOf<Method> | undefined;
     for (let attempts = 0; ; attempts += 1) {
@@ -167,7 +170,7 @@ export class Connection {
         request ??= typeof given === 'function' ? given() : given;
         isSent = true;
         write?.sent();
-        const response = await member.call(method, request, { timeoutMs, signal });
+        const response = await member.call(method, request, { timeoutMs, signal, isSpared });
         this.#observe(before, method, request, response);
         return response;
       } catch (failure) {

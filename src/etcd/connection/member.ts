@@ -33,6 +33,8 @@ import { Login } from './login.js';
 export interface MemberCall {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** Whether `cancel` lets the request continue until `close`. Default false. */
+  readonly isSpared?: boolean;
 }
 
 /** etcd's password check is deliberately slow. */
@@ -64,7 +66,8 @@ export class EtcdMember {
   readonly watches: WatchPool;
   readonly #clock: Clock;
   readonly #dialer: ChannelSource;
-  readonly #calls = new Map<{ cancel(): void }, MethodName>();
+  /** The calls in flight, and whether each is spared. */
+  readonly #calls = new Map<{ cancel(): void }, boolean>();
   readonly #dialPageChannel: () => GrpcChannel;
   #client: GrpcChannel;
   /** The connection for large pages, opened on first use. */
@@ -157,13 +160,10 @@ export class EtcdMember {
     this.login.abandon();
   }
 
-  /**
-   * Cancels the calls and watches in flight. Revokes continue until `close`, because some of them
-   * must not be sent again (`leases/ttl-pool.ts`).
-   */
+  /** Cancels the calls and watches in flight. */
   cancel(): void {
-    for (const [call, method] of this.#calls) {
-      if (method !== 'leaseRevoke' || this.#isClosed) call.cancel();
+    for (const [call, isSpared] of this.#calls) {
+      if (!isSpared || this.#isClosed) call.cancel();
     }
     this.watches.close();
   }
@@ -178,7 +178,7 @@ export class EtcdMember {
   async #send<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
-    { timeoutMs, signal }: MemberCall,
+    { timeoutMs, signal, isSpared = false }: MemberCall,
     metadata: Metadata,
   ): Promise<ResponseOf<Method>> {
     const [path, requestName, responseName] = methods[method];
@@ -206,7 +206,7 @@ export class EtcdMember {
       const call = leases
         ? renew(client.stream(options), leases, ended)
         : client.call(options, bytes, ended);
-      this.#calls.set(call, method);
+      this.#calls.set(call, isSpared);
       const listener = signal && onAbort(signal, () => call.cancel());
     });
     const response = decode(responseName, received) as ResponseOf<Method>;
