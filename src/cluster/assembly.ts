@@ -49,6 +49,7 @@ import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
 import { bulkBytesOf } from './inflight-window.js';
 import { handleLostClaim } from './lost-claim.js';
+import { probeMachines } from './machine-probe.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { NodeFailures } from './node-failures.js';
@@ -233,7 +234,8 @@ export class Assembly implements AsyncDisposable {
     await this.#gateway?.removeLeftovers();
     const inheritance = await inheritanceOf(this.options);
     const worker = nodeScriptUrlOf(this.options);
-    this.#shared = this.#createSharedParts(worker, inheritance);
+    const machineInputs = await probeMachines(this.options, inheritance);
+    this.#shared = { ...this.#createSharedParts(worker, inheritance), machineInputs };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );

@@ -70,6 +70,7 @@ export interface SharedParts {
   readonly gateway?: GatewayThread | undefined;
   /** The worker options that pass the application's preloaded modules on to the nodes. */
   readonly inheritance?: Inheritance;
+  readonly machineInputs?: NodeRecord['machineInputs'];
   /** The log and entry sizes that the storage must support. Default: those in the options. */
   readonly capacity?: LogCapacity;
   /**
@@ -82,15 +83,7 @@ export interface SharedParts {
 
 /** Returns the supervisor's child specification for one node. */
 export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedOptions): ChildSpec {
-  const {
-    members,
-    data,
-    hosts,
-    worker,
-    calendarOffsetMs: wallClockOffsetMs = 0,
-    gateway,
-    inheritance,
-  } = shared;
+  const { members, data, hosts, worker, gateway, inheritance } = shared;
   const isIncomplete = Object.values(options.machines).some(isAbsentMachine);
   const corruptionCheck = isIncomplete ? undefined : shared.corruption?.schedule;
   const host = hosts[node.slot % hosts.length];
@@ -108,10 +101,12 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     isShared: host !== undefined,
     isFirst: startsEmpty(options) && node.id === members.list.initialMembers[0],
     machines: options.machines,
+    machineInputs: shared.machineInputs,
+    isOnOwnThread: options.threads > 0,
     memory: node.storeMemory,
     ...gateway?.startupDataFor(node),
     run: newClusterId,
-    calendarOffsetMs: wallClockOffsetMs,
+    calendarOffsetMs: shared.calendarOffsetMs ?? 0,
     tickMs: options.tickMs,
     ...(recordTo === undefined ? {} : { recordTo: { directory: recordTo, run: newClusterId } }),
     raft: raftOptionsOf(options),

@@ -46,9 +46,9 @@ export interface Machine {
    * The version of the state machine's code. Change it whenever a command could produce a different
    * result. The version is recorded in the log as a string. If a node would have to replay commands
    * that were logged under another version, it fails with `RAFT_WRONG_MACHINE`. Without a new
-   * version, changed code fails in the same way if its replay does not reproduce the acknowledged
-   * results and state. Closing the cluster saves a snapshot, so new code has commands to replay
-   * only after a crash. Default: none.
+   * version, changed code fails in the same way unless its replay provably reproduces the
+   * acknowledged results and state. Closing the cluster saves a snapshot, so new code has commands
+   * to replay only after a crash. Default: none.
    */
   readonly version?: string | number;
   /**

@@ -86,6 +86,8 @@ export class Applier {
   writesServed = 0;
   /** Whether this node proposed the entry that is being applied, and so has to respond to it. */
   #isAwaited = false;
+  /** Sends the responses that have to wait until the entry's receipts are stored. */
+  readonly #heldResponses: (() => void)[] = [];
   /** The tick until which a learner's catch-up is throttled by the budget, or 0 if it is not. */
   #pacedUntil = 0;
   /**
@@ -182,7 +184,7 @@ export class Applier {
   }
 
   #applyEntries(last: number, bytesMax: number): void {
-    const { storage, machine, limits } = this.#parts;
+    const { raft, storage, machine, limits, receipts } = this.#parts;
     if (limits.isIncomplete && this.#lastApplied < last) this.#readAhead();
     let bytesLeft = bytesMax;
     while (this.#lastApplied < last && bytesLeft > 0) {
@@ -193,13 +195,16 @@ export class Applier {
       const payload = storage.log.payload(index);
       this.#entryBytes = payload.end - payload.start;
       this.#isAwaited = waiting !== undefined;
+      receipts?.beginEntry({ index, term }, machine.settings, raft.currentTerm);
       if (this.#applyConfiguration(index)) continue;
       const send = waiting && this.#replies.batchResponder(waiting, limits.entryBytesMax);
       const onResponse =
         send &&
         ((response: Uint8Array): void => {
           this.#parts.beforeResponse();
-          send(machine.withDiagnostics(response));
+          const bytes = machine.withDiagnostics(response);
+          if (receipts?.hasUnstored) this.#heldResponses.push(() => send(bytes));
+          else send(bytes);
         });
       this.#finishEntry(
         this.#entryBytes > 0 ? machine.apply(payload, { index, term }, onResponse) : 0,
@@ -246,6 +251,7 @@ export class Applier {
    */
   #finishEntry(commands: number): void {
     if (this.#parts.machine.isBusy) return;
+    this.#storeReceipts();
     this.commandsApplied += commands;
     if (this.#isAwaited) this.writesServed += commands - this.#parts.machine.lastCommitPartCount;
     this.#lastApplied += 1;
@@ -257,6 +263,14 @@ export class Applier {
       commands,
     );
     this.#digestCheck.handleApplied(this.#lastApplied);
+  }
+
+  #storeReceipts(): void {
+    const { raft, receipts } = this.#parts;
+    if (receipts === undefined) return;
+    const isResponding = this.#isAwaited || raft.role === 'leader';
+    receipts.endEntry(this.#lastApplied + 1, { isResponding });
+    for (const send of this.#heldResponses.splice(0)) send();
   }
 
   /**
@@ -293,6 +307,8 @@ export class Applier {
     }
     this.#incoming = undefined;
     this.#checkpoint.reset();
+    this.#parts.receipts?.recordInstall(index);
+    this.#heldResponses.length = 0;
     const stepBytes = loadedPerStep * bounds.applyStepsMax;
     if (incoming.reader !== undefined) incoming.reader.finish();
     else this.#loading = replaceState(storage, machine, stepBytes);

@@ -23,6 +23,7 @@ import { Prng } from '../base/prng.js';
 import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.js';
 import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';
 import { type HistoryLimits, historyLimitsOf } from '../state-machine/keys/history.js';
+import { type ReceiptStore, Receipts } from '../state-machine/receipts.js';
 import type { StoreLimits } from '../state-machine/settings.js';
 import { StateMachine, type StateMachineOptions } from '../state-machine/state-machine.js';
 import type { Storage } from '../storage/storage.js';
@@ -30,8 +31,8 @@ import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 import {
   checkReplay,
-  lastUncheckedIndex,
   leaderSettings,
+  loggedSettings,
   trimEarlierVersions,
 } from './leader-settings.js';
 import { Replica } from './replica.js';
@@ -104,9 +105,9 @@ export interface Incarnation
   > {
   readonly onWarning?: UsageOptions['onWarning'];
   /**
-   * Called for each versioned custom state machine that will replay commands logged without a
-   * version, and has no receipts to check them against. `slot` is the key under which the
-   * application registered that state machine.
+   * Called for each versioned custom state machine that will replay commands which an earlier
+   * release logged without a version, and has no receipts to check them against. `slot` is the key
+   * under which the application registered that state machine.
    */
   readonly onUnversioned?: (slot: string) => void;
   /** Counts the starts of this node within the run, from 1. */
@@ -127,7 +128,7 @@ export interface Incarnation
   /** The custom state machines. Default: none. */
   readonly machines?: StateMachineOptions['machines'];
   /** The receipts of the custom state machines. Default: none are stored or checked. */
-  readonly receipts?: StateMachineOptions['receipts'];
+  readonly receipts?: ReceiptStore | undefined;
   /**
    * The shared memory for the store's keys, which other threads read directly. Default: new memory.
    */
@@ -148,10 +149,11 @@ export interface BootedReplica {
 export function bootReplica(record: ReplicaRecord, resources: Incarnation): BootedReplica {
   const { self, limits, gateway, initialLimits, replayFormat, bounds = nodeBounds } = record;
   const { members, storage, exchange, onLeadership, onDurable } = resources;
-  const { machines = new Map(), memory, receipts } = resources;
+  const { machines = new Map(), memory } = resources;
   // A partial snapshot refers to the keys that the previous incarnation left in memory. Complete it
   // first, because the new state machine overwrites that memory.
   completeSnapshot(storage, memory);
+  const receipts = receiptsOf(record, resources);
   const history = historyLimitsOf(record.store);
   const parts = { memory, machines, receipts, history, replayFormat, bounds };
   const machine = new StateMachine(initialLimits, parts);
@@ -164,7 +166,6 @@ export function bootReplica(record: ReplicaRecord, resources: Incarnation): Boot
   // directly use it to detect that the leader may have been deposed.
   machine.promisedTerm = storage.log.hardState.currentTerm;
   const raft = createCore(record, resources, machine.membership);
-  if (receipts) receipts.isLeader = () => raft.role === 'leader';
   const startedAtMs = resources.nowMs?.() ?? record.startedAtMs;
   const replica = new Replica({
     self,
@@ -175,7 +176,7 @@ export function bootReplica(record: ReplicaRecord, resources: Incarnation): Boot
     exchange,
     limits,
     bounds,
-    uncheckedIndex: lastUncheckedIndex(storage.log, receipts),
+    receipts,
     settings: leaderSettings(record.store, machines, limits.entryBytesMax),
     gateway: gateway?.actor,
     clock: { ...record, startedAtMs },
@@ -197,6 +198,22 @@ export function bootReplica(record: ReplicaRecord, resources: Incarnation): Boot
   // Clients in other processes keep waiting even while the gateway is down.
   if (gateway?.hasPeers) replica.watches.requestHolds(gateway.actor);
   return { raft, machine, replica, startedAtMs };
+}
+
+function receiptsOf({ run }: ReplicaRecord, resources: Incarnation): Receipts | undefined {
+  const { receipts, machines = new Map(), storage } = resources;
+  const { log } = storage;
+  return (
+    receipts &&
+    new Receipts(receipts, machines, {
+      run,
+      snapshotIndex: log.snapshotIndex,
+      lastIndex: log.lastIndex,
+      currentTerm: log.hardState.currentTerm,
+      termAt: (index) => log.termAt(index),
+      logged: loggedSettings(log),
+    })
+  );
 }
 
 function createCore(

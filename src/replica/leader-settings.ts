@@ -11,7 +11,7 @@ import { op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
 import { loggedMachine } from '../state-machine/commands/logged-machine.js';
 import type { Machines } from '../state-machine/machine-host.js';
-import type { Receipts } from '../state-machine/receipts.js';
+import type { LoggedSettings } from '../state-machine/replay-check.js';
 import {
   currentRules,
   type MachineStamp,
@@ -25,6 +25,8 @@ import type { Storage, StoredLog } from '../storage/storage.js';
 
 /** The space that an entry needs for the rest of the batch that contains the settings. */
 const batchOverheadBytes = 256;
+/** The space for the two numbers that `Receipts.stamped` adds for each state machine. */
+const stampBytes = 32;
 
 /**
  * Returns the settings for this node to log. Throws `RAFT_INVALID_OPTION` if they do not fit into
@@ -40,7 +42,7 @@ export function leaderSettings(
     ([slot, host]): MachineStamp => [slot, host.name, host.version],
   );
   const settings = { ...storeLimitsOf(limits), rules: currentRules, machines };
-  const byteLength = batchOverheadBytes + valueByteLength(settings);
+  const byteLength = batchOverheadBytes + stampBytes * hosts.size + valueByteLength(settings);
   if (byteLength <= entryBytesMax) return settings;
   throw optionError(
     'entryBytesMax',
@@ -55,7 +57,7 @@ export function leaderSettings(
  * has opened.
  *
  * Returns the slots (registration keys) of versioned state machines that will replay commands
- * logged without a version.
+ * which an earlier release logged without a version.
  */
 export function checkReplay(log: StoredLog, machine: StateMachine): string[] {
   const { machines } = machine;
@@ -65,7 +67,8 @@ export function checkReplay(log: StoredLog, machine: StateMachine): string[] {
   const reader = new BatchReader();
   const check = (slot: string, index: number): void => {
     const logged = loggedMachine({ settings, machines }, slot, index);
-    if (logged?.version === '' && logged.host.version !== '') unversioned.add(slot);
+    const hasCode = settings.machines?.some((stamp) => stamp[0] === slot && stamp.length > 3);
+    if (logged?.version === '' && logged.host.version !== '' && !hasCode) unversioned.add(slot);
   };
   // A term has one leader, so its settings are those of its first entry. Once they match the loaded
   // versions, the rest of the term can be skipped.
@@ -83,6 +86,22 @@ export function checkReplay(log: StoredLog, machine: StateMachine): string[] {
   return [...unversioned];
 }
 
+/** Returns the settings after the snapshot. A leader's are in the first command of its term. */
+export function loggedSettings(log: StoredLog): LoggedSettings[] {
+  const found: LoggedSettings[] = [];
+  const reader = new BatchReader();
+  let lastTerm = 0;
+  for (const { index, term, kind } of log.headers()) {
+    if (index <= log.snapshotIndex || kind !== 'command' || term === lastTerm) continue;
+    reader.reset(log.payload(index));
+    const first = opsOf(reader).next().value;
+    const settings = first === op.clock ? settingsIn(reader) : undefined;
+    if (settings !== undefined) found.push({ index, term, settings });
+    if (first !== undefined) lastTerm = term;
+  }
+  return found;
+}
+
 function* opsOf(reader: BatchReader): Generator<number> {
   while (reader.nextBatch()) while (reader.nextCommand()) yield reader.op;
 }
@@ -91,18 +110,6 @@ function* opsOf(reader: BatchReader): Generator<number> {
 function hasVersionsOf({ machines: stamps = [] }: StoreSettings, machines: Machines): boolean {
   const logged = new Map(stamps.map(([slot, , version]) => [slot, version]));
   return [...machines].every(([slot, { version }]) => version === (logged.get(slot) ?? ''));
-}
-
-/**
- * Returns the index up to which the node has to replay its log before receipts have confirmed its
- * state, or 0 if there is nothing to check.
- */
-export function lastUncheckedIndex(log: StoredLog, receipts: Receipts | undefined): number {
-  // A receipt of another term is for an entry that a power failure has undone.
-  const indexes = (receipts?.lastToCheck ?? [])
-    .filter(({ index, term }) => (log.termAt(index) ?? term) === term)
-    .map(({ index }) => Math.min(index, log.lastIndex));
-  return Math.max(0, ...indexes);
 }
 
 /**

@@ -47,8 +47,6 @@ export class Proposer {
    * them at the next host process.
    */
   isSealed = false;
-  /** True until the node has applied `uncheckedIndex`. Writes are rejected, and clients retry. */
-  isChecking: boolean;
   readonly #parts: ProposerParts;
   readonly #order: WriteOrder;
   /**
@@ -59,7 +57,6 @@ export class Proposer {
 
   constructor(parts: ProposerParts) {
     this.#parts = parts;
-    this.isChecking = (parts.uncheckedIndex ?? 0) > 0;
     this.#order = new WriteOrder(parts.bounds.orderedClientsMax);
   }
 
@@ -86,7 +83,7 @@ export class Proposer {
       replies.reject(origin, 'malformed');
       return;
     }
-    const isClosed = this.isSealed || this.isChecking;
+    const isClosed = this.isSealed || this.#parts.receipts?.mayLead === false;
     const admitted = isClosed ? 'no-leader' : admission.admit(batch, proposals.unstoredBytes);
     if (typeof admitted === 'string') {
       replies.reject(origin, admitted);
@@ -107,6 +104,12 @@ export class Proposer {
     else if (!proposals.add(batch, origin, expiry.timeMs)) {
       replies.reject(origin, 'malformed');
     }
+  }
+
+  /** Logs the code that has replayed the state machines' commands, without waiting for a write. */
+  claimReplay(): void {
+    if (this.#hasClockBatch || this.wasRejected) return;
+    if (this.#parts.receipts?.needsStamp) this.#addClockBatch();
   }
 
   /** Adds the batches that are due to expire keys and to release leases. */
@@ -155,6 +158,7 @@ export class Proposer {
       return this.#reject(origins, reason === 'uncommitted-limit' ? 'overloaded' : reason);
     }
     this.proposed += 1;
+    this.#parts.receipts?.recordProposal(result);
     proposals.trackProposed(result.index, result.term, origins);
     return undefined;
   }
@@ -170,8 +174,8 @@ export class Proposer {
    * entry was rejected.
    */
   #addClockBatch(): void {
-    const { proposals, expiry, settings } = this.#parts;
-    const batch = expiry.clockBatch(settings);
+    const { proposals, expiry, settings, receipts } = this.#parts;
+    const batch = expiry.clockBatch(receipts?.stamped(settings) ?? settings);
     this.#makeSpace(batch.end - batch.start);
     this.#hasClockBatch = proposals.add(batch, nobody, 0);
     this.#parts.admission.resetLimit();

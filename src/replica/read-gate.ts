@@ -8,7 +8,8 @@
  * however, the state may contain keys and leases whose time ran out while the store was closed. So
  * that no read returns them, the leader becomes readable only once it has expired them, provided
  * that its log has space for that. The leader also waits briefly for the leases of dead client
- * processes to be released.
+ * processes to be released. If it has replayed commands of custom state machines, it first logs
+ * which code did so.
  */
 import type { LeaseExpiry } from './leases/lease-expiry.js';
 import type { Proposer } from './proposer.js';
@@ -84,11 +85,11 @@ export class ReadGate {
    * and still has keys or leases to expire.
    */
   advance(lastApplied: number): boolean {
-    const { raft, storage, machine, expiry, proposer, onReadable } = this.#parts;
+    const { raft, storage, machine, expiry, proposer, receipts, onReadable } = this.#parts;
     const isNew = this.stage === 'elected' && storage.log.termAt(lastApplied) === raft.currentTerm;
     if (isNew) this.stage = 'caught-up';
     if (this.stage !== 'caught-up') return false;
-    if (expiry.isBehind && !proposer.wasRejected) return isNew;
+    if ((expiry.isBehind || receipts?.needsStamp) && !proposer.wasRejected) return isNew;
     if (this.#isWithinWaitLimit && expiry.hasUnconfirmedPeers) return isNew;
     this.stage = 'readable';
     onReadable();

@@ -7,6 +7,7 @@
 import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../base/memory/member-table.js';
 import type { Raft, RaftMembership, Ready } from '../raft/index.js';
+import type { Receipts } from '../state-machine/receipts.js';
 import type { StoreSettings } from '../state-machine/settings.js';
 import type { StateMachine } from '../state-machine/state-machine.js';
 import type { Storage } from '../storage/storage.js';
@@ -76,11 +77,8 @@ export interface ReplicaParts {
   readonly machine: StateMachine;
   readonly limits: ReplicaLimits;
   readonly bounds: NodeBounds;
-  /**
-   * The index up to which the replay may still fail its check (`state-machine/receipts.ts`). Until
-   * then, the node saves no snapshot and proposes no client's write. Default: 0.
-   */
-  readonly uncheckedIndex?: number;
+  /** Present if the node runs custom state machines and has a data directory. */
+  readonly receipts?: Receipts | undefined;
 }
 
 export interface ReplicaOptions extends ReplicaParts {

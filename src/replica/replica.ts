@@ -263,7 +263,6 @@ export class Replica {
     if (this.#proposals.isEmpty) this.#proposals.release();
     this.#space.recordStored();
     const hasEntries = this.#applier.apply();
-    this.#proposer.isChecking &&= this.lastApplied < (this.#options.uncheckedIndex ?? 0);
     const { isBusy } = machine;
     const hasStateWork =
       !isBusy && this.#serveFromState(needsMaintenance || this.#needsMaintenance);
@@ -360,7 +359,7 @@ export class Replica {
    * needed.
    */
   get closingProgress(): number | undefined {
-    return this.#proposer.isChecking ? undefined : this.#checkpoint.closingProgress;
+    return this.#options.receipts?.isChecking ? undefined : this.#checkpoint.closingProgress;
   }
 
   /**
@@ -415,7 +414,9 @@ export class Replica {
   #beginMaintenance(silences: readonly ClientSilence[] | undefined): void {
     this.#leases.silent.clients = silences;
     if (this.#pendingTick !== undefined) this.#runTimers(this.#pendingTick);
-    if (this.#gate.hasCaughtUp && !this.#options.machine.isBusy) this.#proposer.expireLeases();
+    if (!this.#gate.hasCaughtUp || this.#options.machine.isBusy) return;
+    this.#proposer.claimReplay();
+    this.#proposer.expireLeases();
   }
 
   /**

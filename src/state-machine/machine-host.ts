@@ -41,6 +41,7 @@ import {
   queryResultToBytes,
 } from './machine-results.js';
 import { piecesOf } from './machine-snapshot.js';
+import { OpenSnapshot } from './open-snapshot.js';
 import type { Work } from './work.js';
 
 /** The custom state machines of a store, by name. */
@@ -72,10 +73,10 @@ export class MachineHost {
   readonly #replays: readonly string[];
   /** The checksum of the results since `takeResultsChecksum`, if there were any. */
   #resultsChecksum: number | undefined;
-  /** The number of snapshots that are being read for a checkpoint or an export. */
-  #openSnapshots = 0;
+  /** The snapshots that are being read for a checkpoint or an export. */
+  readonly #openSnapshots = new Set<OpenSnapshot>();
   /** The snapshot that `checksum` is reading, if any. */
-  #checksumPieces: Iterator<Uint8Array> | undefined;
+  #checksumPieces: OpenSnapshot | undefined;
   readonly #machine: Machine;
 
   /**
@@ -216,8 +217,8 @@ export class MachineHost {
    * and the result is then `undefined`.
    */
   *checksum(): Work<number | undefined> {
-    if (this.#openSnapshots > 0) return undefined;
-    const pieces = this.#uncopiedPieces();
+    if (this.#openSnapshots.size > 0) return undefined;
+    const pieces = new OpenSnapshot(this.#uncopiedPieces());
     this.#checksumPieces = pieces;
     let isComplete: boolean;
     let sum = 0;
@@ -238,10 +239,11 @@ export class MachineHost {
 
   /**
    * Computes a checksum of the state in one step. Returns 0 if the state has more than `bytesMax`
-   * bytes, if another snapshot is in progress, or if the snapshot fails.
+   * bytes, or if the snapshot fails. Any other snapshot in progress is read to its end first.
    */
   checksumAtOnce(bytesMax: number): number {
-    if (this.#openSnapshots > 0 || this.#checksumPieces !== undefined) return 0;
+    for (const open of this.#openSnapshots) if (!open.readAhead(bytesMax)) return 0;
+    if (this.#checksumPieces?.readAhead(bytesMax) === false) return 0;
     let sum = 1;
     let byteLength = 0;
     try {
@@ -261,7 +263,7 @@ export class MachineHost {
   }
 
   #cancelChecksum(): void {
-    this.#checksumPieces?.return?.();
+    this.#checksumPieces?.return();
     this.#checksumPieces = undefined;
   }
 
@@ -292,11 +294,12 @@ export class MachineHost {
   *#pieces(): Generator<Uint8Array, undefined> {
     this.#cancelChecksum();
     this.unmeasuredBytes = 0;
-    this.#openSnapshots += 1;
+    const pieces = new OpenSnapshot(this.#uncopiedPieces());
+    this.#openSnapshots.add(pieces);
     try {
-      for (const piece of this.#uncopiedPieces()) yield new Uint8Array(piece);
+      for (const piece of pieces) yield new Uint8Array(piece);
     } finally {
-      this.#openSnapshots -= 1;
+      this.#openSnapshots.delete(pieces);
     }
   }
 

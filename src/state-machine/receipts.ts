@@ -1,196 +1,208 @@
 /**
- * Checks that replaying the log reproduces what the custom state machines acknowledged, even if
- * their code has changed without a new `version`. A restart rebuilds their state from the log, so
- * changed code could silently produce a different state from the one that clients were told about.
+ * Records what the custom state machines have acknowledged, and has a replay checked against those
+ * records (`replay-check.ts`).
  *
- * Before a node responds to a batch, it stores a _receipt_ for each state machine that had commands
- * in it: checksums of the source code, of its configuration, of the results and, if it is small, of
- * the state. A node that replays the batch with different code or configuration compares its own
- * results and state with the receipt, and throws if they differ. Unchanged code is not checked,
- * because equal states need not give equal snapshots. Receipts are not replicated, and never affect
- * the state.
+ * Before a node responds to the batches of an entry, it stores a _receipt_ for each batch and each
+ * state machine that had commands in it. A receipt has a checksum of the results. On the leader,
+ * the last one of an entry also has a checksum of the state, if that is small. Receipts are not
+ * replicated or synced, and never affect the state.
  */
-import { RaftError } from '../base/errors.js';
-import { describe } from '../base/options/options.js';
 import { crc32 } from '../base/runtime/builtins.js';
-import type { Receipt } from '../protocol/receipt.js';
+import type { LogPosition, PendingEntries, Receipt } from '../protocol/receipt.js';
 import type { MachineHost, Machines } from './machine-host.js';
-import type { StoreSettings } from './settings.js';
+import {
+  type AppliedEntry,
+  type MachineIdentity,
+  ReplayCheck,
+  type ReplayEvidence,
+} from './replay-check.js';
+import type { MachineStamp, StoreSettings } from './settings.js';
+import type { StoreTime } from './store-time.js';
 
-/** Identifies the code of a state machine. See `replica/node/machine-source.ts`. */
-export interface MachineSource {
-  readonly checksum: number;
-  readonly configuration: number;
-  /**
-   * Whether the behaviour may depend on something that the checksums do not cover. The results of a
-   * replay are then always compared.
-   */
-  readonly isPartial: boolean;
+/** The receipts of the custom state machines on disk, and the code that this node has loaded. */
+export interface ReceiptStore {
+  /** The identity of each state machine, by the key under which it is registered. */
+  readonly identities: ReadonlyMap<string, MachineIdentity>;
+  /** Reads what all nodes have stored about the entries after this node's snapshot. */
+  read(): { receipts: readonly Receipt[]; pending: PendingEntries | undefined };
+  /** Appends receipts, and replaces the node's note of its pending entries. */
+  write(receipts: readonly Receipt[], pending: PendingEntries | undefined): void;
 }
 
-export interface ReceiptParts {
-  /** The receipts of all nodes for the entries that this node has yet to apply. */
-  readonly stored: Iterable<Receipt>;
-  /** The source of each state machine, by the key under which it is registered. */
-  readonly sources: ReadonlyMap<string, MachineSource>;
-  readonly store: (receipt: Receipt) => void;
-  readonly nowMs: () => number;
+/** The node's log at startup. */
+export interface ReplayStart extends Omit<ReplayEvidence, 'receipts' | 'pending'> {
+  readonly snapshotIndex: number;
+  readonly currentTerm: number;
+  /** Identifies this run of the cluster. */
+  readonly run: string;
 }
 
-/** The position of a batch in the log. */
-type BatchPosition = Pick<Receipt, 'index' | 'term' | 'commands'>;
+interface Tracked {
+  readonly id: number;
+  readonly host: MachineHost;
+  readonly identity: MachineIdentity;
+  readonly check: ReplayCheck;
+  /** Whether any receipt was found at startup. */
+  readonly hasReceipts: boolean;
+  /** The receipt of the last batch, if no leader has added a checksum of the state to it. */
+  stateless: Receipt | undefined;
+}
 
-/**
- * A state checksum needs a snapshot and delays the response, so it is taken only for a state of up
- * to `bytes`, and only for this `share` of the node's time, averaged over `windowMs`.
- */
-const stateBudget = { bytes: 2 ** 18, share: 1 / 20, windowMs: 4_000 } as const;
+/** A state checksum needs a snapshot and delays the response, so a larger state gets none. */
+const stateBytesMax = 2 ** 18;
 
 export class Receipts {
-  /** Whether this node is the leader. Only the leader takes checksums of the state. */
-  isLeader: () => boolean = () => false;
-  readonly #parts: ReceiptParts;
-  /** The stored receipts that have yet to be checked, by `nameOf`. */
-  readonly #ahead = new Map<string, Receipt>();
-  /** The newest stored receipt of each state machine, by `Receipt.machine`. */
-  readonly #newest = new Map<number, Receipt>();
-  /** Like `#newest`, among the receipts that are checked. */
-  readonly #lastToCheck = new Map<number, Receipt>();
-  readonly #ids: ReadonlyMap<string, number>;
-  /** The time before which the budget allows no state checksum. */
-  #nextStateAtMs = Number.NEGATIVE_INFINITY;
+  /** The index of the last entry that had a command for a state machine, or 0. */
+  lastCommandIndex = 0;
+  readonly #store: ReceiptStore;
+  readonly #start: ReplayStart;
+  readonly #machines = new Map<string, Tracked>();
+  #unstored: Receipt[] = [];
+  #pending: PendingEntries | undefined;
+  /** The index of the snapshot from which this node's code has built its state. */
+  #since: number;
+  /** Whether the node has yet to apply the log that it started with. */
+  #isReplaying: boolean;
+  /** Whether the node has applied an entry in the term in which it was logged. */
+  #hasCaughtUp = false;
+  #isOfThisRun = false;
 
-  constructor(parts: ReceiptParts) {
-    this.#parts = parts;
-    this.#ids = new Map(Array.from(parts.sources.keys(), (slot) => [slot, crc32(slot)]));
-    const sources = new Map(Array.from(parts.sources, ([slot, source]) => [crc32(slot), source]));
-    for (const receipt of parts.stored) {
-      const source = sources.get(receipt.machine);
-      keepNewer(this.#newest, receipt);
-      if (source === undefined || !(source.isPartial || hasChanged(source, receipt))) continue;
-      keepNewer(this.#lastToCheck, receipt);
-      // Several nodes have a receipt for the same batch. Prefer the one with a state checksum.
-      const name = nameOf(receipt, receipt.machine);
-      if (!this.#ahead.get(name)?.state) this.#ahead.set(name, receipt);
+  constructor(store: ReceiptStore, machines: Machines, start: ReplayStart) {
+    this.#store = store;
+    this.#start = start;
+    this.#since = start.snapshotIndex;
+    this.#isReplaying = start.lastIndex > start.snapshotIndex;
+    const stored = store.read();
+    for (const [slot, host] of machines) {
+      const id = crc32(slot);
+      const identity = store.identities.get(slot) as MachineIdentity;
+      const receipts = stored.receipts.filter(({ machine }) => machine === id);
+      const check = new ReplayCheck({ slot, host, identity }, { ...start, ...stored, receipts });
+      const hasReceipts = receipts.length > 0;
+      this.#machines.set(slot, { id, host, identity, check, hasReceipts, stateless: undefined });
     }
   }
 
-  /** Whether a replay of this state machine's commands can be checked. */
+  /** Whether a replay of this state machine's commands can be compared with anything. */
   has(slot: string): boolean {
-    return this.#newest.has(crc32(slot));
-  }
-
-  /** The last receipt that will be checked, for each state machine that has one. */
-  get lastToCheck(): Receipt[] {
-    return [...this.#lastToCheck.values()];
+    return this.#machines.get(slot)?.hasReceipts === true;
   }
 
   /**
-   * Stores or checks the receipts of the batch that has just been applied. Throws
-   * `RAFT_WRONG_MACHINE` if the batch had another effect when it was first applied.
+   * Whether the replay may still be rejected. Until it is accepted, the node saves no snapshot and
+   * stores no receipt, so that the previous code finds the directory as it left it.
    */
-  endBatch(
-    { machines, settings }: { machines: Machines; settings: StoreSettings },
-    batch: BatchPosition,
-  ): void {
-    for (const [slot, host] of machines) {
-      const results = host.takeResultsChecksum();
-      if (results === undefined) continue;
-      const source = this.#parts.sources.get(slot) as MachineSource;
-      const machine = this.#ids.get(slot) as number;
-      const stored = this.#ahead.size > 0 ? this.#take(nameOf(batch, machine)) : undefined;
-      if (stored !== undefined) {
-        const version = settings.machines?.find(([name]) => name === slot)?.[2] ?? '';
-        if (host.vouchesFor(version)) continue;
-        const problem = this.#problemWith(stored, { host, source, results });
-        if (problem === undefined) continue;
-        const isKnown = hasChanged(source, stored);
-        throw changedCode({ slot, version, index: batch.index, isKnown }, problem);
-      }
-      const newest = this.#newest.get(machine);
-      if (newest !== undefined && compare(batch, newest) <= 0) continue;
-      this.#parts.store({
-        index: batch.index,
-        term: batch.term,
-        commands: batch.commands,
-        machine,
-        source: source.checksum,
-        configuration: source.configuration,
-        results,
-        state: this.#stateChecksumIfCheap(host),
-      });
+  get isChecking(): boolean {
+    if (this.#isReplaying) return true;
+    for (const { check } of this.#machines.values()) if (check.isUnproven) return true;
+    return false;
+  }
+
+  /** Whether this node, as the leader, may take responsibility for the log with `stamped`. */
+  get mayLead(): boolean {
+    return this.#hasCaughtUp && !this.isChecking;
+  }
+
+  /** Whether the node has replayed commands, and no leader has logged its code since the open. */
+  get needsStamp(): boolean {
+    return this.lastCommandIndex > 0 && !this.#isOfThisRun;
+  }
+
+  /** Whether responses have to wait for `endEntry`. */
+  get hasUnstored(): boolean {
+    return this.#unstored.length > 0;
+  }
+
+  /** Returns the settings with the checksums of this node's code. */
+  stamped(settings: StoreSettings): StoreSettings {
+    const machines = (settings.machines ?? []).map(([slot, name, version]): MachineStamp => {
+      const { identity } = this.#machines.get(slot) as Tracked;
+      return [slot, name, version, identity.code, this.#since];
+    });
+    return { ...settings, machines };
+  }
+
+  /** Notes that this node has proposed an entry. Call it before the entry is stored or sent. */
+  recordProposal({ index, term }: LogPosition): void {
+    const firstIndex = this.#pending?.term === term ? this.#pending.firstIndex : index;
+    this.#pending = { term, firstIndex, lastIndex: index };
+    this.#store.write([], this.#pending);
+  }
+
+  /** Notes that the leader's snapshot at `index` has replaced the state. */
+  recordInstall(index: number): void {
+    this.#since = index;
+    this.#isReplaying = false;
+    this.#unstored = [];
+    for (const machine of this.#machines.values()) {
+      machine.stateless = undefined;
+      machine.check.skipTo(index);
     }
   }
 
-  #take(name: string): Receipt | undefined {
-    const receipt = this.#ahead.get(name);
-    this.#ahead.delete(name);
-    return receipt;
+  /** Call before any entry is applied. Throws `RAFT_WRONG_MACHINE`, as do the next two methods. */
+  beginEntry(entry: LogPosition, settings: StoreSettings, currentTerm: number): void {
+    this.#hasCaughtUp ||= entry.term === currentTerm;
+    if (!this.isChecking) return;
+    // The entries of a later term have replaced whatever is left of the node's own log.
+    if (entry.term > this.#start.currentTerm && entry.term === currentTerm) this.#endReplay();
+    const applied = this.#appliedEntry(entry, settings);
+    for (const { check } of this.#machines.values()) check.beginEntry(applied);
   }
 
-  #problemWith(
-    stored: Receipt,
-    { host, source, results }: { host: MachineHost; source: MachineSource; results: number },
-  ): string | undefined {
-    if (results !== stored.results) return 'gives a different result than it originally did';
-    if (!hasChanged(source, stored)) return undefined;
-    // There is no size limit here, so that a state that has become larger counts as different.
-    const state = stored.state && host.checksumAtOnce(Number.POSITIVE_INFINITY);
-    if (state && state !== stored.state) return 'gives a different snapshot than it originally did';
-    // The snapshots could not be compared. That is acceptable if the state machine has a version,
-    // because keeping it declares that commands have the same effect. Changed code without a
-    // version must have its state verified at least at the last receipt.
-    const isLast = compare(stored, this.#lastToCheck.get(stored.machine) as Receipt) === 0;
-    if (state || !isLast || host.version !== '' || source.checksum === stored.source) return;
-    return 'may give a different state, which cannot be checked';
+  /** Makes and checks the receipts of the batch that has just been applied. */
+  endBatch(
+    { settings, time }: { readonly settings: StoreSettings; readonly time: StoreTime },
+    batch: Pick<Receipt, 'index' | 'term' | 'commands'>,
+  ): void {
+    const { index, term, commands } = batch;
+    this.#isOfThisRun = time.run === this.#start.run;
+    for (const machine of this.#machines.values()) {
+      const { id, host, identity, check } = machine;
+      const results = host.takeResultsChecksum();
+      if (results === undefined) continue;
+      const { code } = identity;
+      const configuration = identity.takeConfiguration();
+      const made = { index, term, commands, machine: id, code, configuration, results, state: 0 };
+      const stored = check.endBatch(this.#appliedEntry(batch, settings), made);
+      if (stored === undefined) this.#unstored.push(made);
+      machine.stateless = stored?.state ? undefined : made;
+      this.lastCommandIndex = index;
+    }
   }
 
-  #stateChecksumIfCheap(host: MachineHost): number {
-    if (host.measuredBytes > stateBudget.bytes || !this.isLeader()) return 0;
-    const beganMs = this.#parts.nowMs();
-    if (beganMs < this.#nextStateAtMs) return 0;
-    const checksum = host.checksumAtOnce(stateBudget.bytes);
-    const costMs = (this.#parts.nowMs() - beganMs) / stateBudget.share;
-    this.#nextStateAtMs = Math.max(this.#nextStateAtMs, beganMs - stateBudget.windowMs) + costMs;
-    return checksum;
+  /** Stores the receipts of the entry. `isResponding` is true if clients hear from this node. */
+  endEntry(index: number, { isResponding }: { readonly isResponding: boolean }): void {
+    for (const { check } of this.#machines.values()) check.endEntry(index);
+    if (this.#isReplaying && index >= this.#start.lastIndex) this.#endReplay();
+    if (this.isChecking) return;
+    if (isResponding) this.#addStates();
+    if (this.#unstored.length === 0) return;
+    if (this.#pending !== undefined && this.#pending.firstIndex <= index) {
+      this.#pending = { ...this.#pending, firstIndex: index + 1 };
+    }
+    this.#store.write(this.#unstored, this.#pending);
+    this.#unstored = [];
   }
-}
 
-/** Whether a receipt was stored for other code or another configuration. */
-function hasChanged(source: MachineSource, receipt: Receipt): boolean {
-  return source.checksum !== receipt.source || source.configuration !== receipt.configuration;
-}
+  #endReplay(): void {
+    for (const { check } of this.#machines.values()) check.prove();
+    this.#isReplaying = false;
+  }
 
-/** Orders batches by age. The term comes first, because a power failure can undo entries. */
-function compare(a: BatchPosition, b: BatchPosition): number {
-  return a.term - b.term || a.index - b.index || a.commands - b.commands;
-}
+  /** The last batch may be in an earlier entry, which this node applied as a follower. */
+  #addStates(): void {
+    for (const machine of this.#machines.values()) {
+      const { host, stateless } = machine;
+      machine.stateless = undefined;
+      if (stateless === undefined || host.measuredBytes > stateBytesMax) continue;
+      const receipt = { ...stateless, state: host.checksumAtOnce(stateBytesMax) };
+      const at = this.#unstored.lastIndexOf(stateless);
+      this.#unstored[at === -1 ? this.#unstored.length : at] = receipt;
+    }
+  }
 
-function keepNewer(byMachine: Map<number, Receipt>, receipt: Receipt): void {
-  const kept = byMachine.get(receipt.machine);
-  if (kept === undefined || compare(receipt, kept) > 0) byMachine.set(receipt.machine, receipt);
-}
-
-function nameOf({ index, term, commands }: BatchPosition, machine: number): string {
-  return `${index} ${term} ${commands} ${machine}`;
-}
-
-/**
- * Creates the error for a replay that differs from its receipt. `isKnown` is true if the checksums
- * confirm that the code or configuration has changed.
- */
-function changedCode(
-  facts: { slot: string; version: string; index: number; isKnown: boolean },
-  problem: string,
-): RaftError {
-  const { slot, version, index, isKnown } = facts;
-  const which = slot === '' ? "the 'stateMachine'" : `the state machine ${describe(slot)}`;
-  const message =
-    `The code or configuration of ${which} has changed since its last snapshot` +
-    `${isKnown ? '' : ', or its apply() is not deterministic'}: replaying log entry ${index} ` +
-    `${problem}. To keep the acknowledged state, open the store once with the previous code and ` +
-    'configuration, call close(), and then start the new code. To apply the old commands with the ' +
-    `current code instead, give it a new 'version' and add ${describe(version)} to its 'replays' ` +
-    'list. If the other nodes are running, replace this node instead.';
-  return new RaftError('RAFT_WRONG_MACHINE', message, { details: { index, machine: slot } });
+  #appliedEntry({ index, term }: LogPosition, settings: StoreSettings): AppliedEntry {
+    return { index, term, settings, isOfThisRun: this.#isOfThisRun };
+  }
 }

@@ -36,8 +36,17 @@ export interface StoreLimits {
 /**
  * Identifies the code of a custom state machine. `slot` is the name under which it is configured.
  * `name` and `version` are what it declares, or empty strings.
+ *
+ * From data format 9 on, a leader with a data directory adds `code`, the checksum of its code, and
+ * `since`, the index after which that code has applied every entry (`replay-check.ts`).
  */
-export type MachineStamp = readonly [slot: string, name: string, version: string];
+export type MachineStamp = readonly [
+  slot: string,
+  name: string,
+  version: string,
+  code?: number,
+  since?: number,
+];
 
 export interface StoreSettings extends StoreLimits {
   /** The data format whose rules govern how entries are applied. Absent before data format 4. */

@@ -7,7 +7,7 @@ import { RaftError } from '../base/errors.js';
 import type { EntryKind } from '../raft/index.js';
 
 /** The current format. It is written into every identity file, log segment, snapshot and backup. */
-export const dataFormat = 8;
+export const dataFormat = 9;
 
 /**
  * The first format in which a cluster has a socket, through which other processes share its store,
@@ -25,7 +25,7 @@ export const settingsFormat = 4;
 export const replayedFormat = 6;
 
 /** The version numbers that appear in files. Files in format 2 carry the number 1. */
-export const writtenVersions: readonly number[] = [1, 3, 4, 5, 6, 7, dataFormat];
+export const writtenVersions: readonly number[] = [1, 3, 4, 5, 6, 7, 8, dataFormat];
 
 export function isKnownVersion(version: number): boolean {
   return writtenVersions.includes(version);

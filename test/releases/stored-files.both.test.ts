@@ -2,6 +2,7 @@
  * Tests that the data directories and exports of earlier releases open with all their data, using
  * real files and nodes. Each fixture in `stored/` is named after the commit that wrote it.
  */
+import { once } from 'node:events';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -29,6 +30,8 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   'f4595cf-closed': {},
   'f4595cf-imported': {},
   'f4595cf-machine-imported': machine,
+  'd097711-closed': {},
+  'd097711-machine-killed': machine,
 };
 
 /** Threads don't affect how files are read, so only one directory and one export use them. */
@@ -49,8 +52,8 @@ for (const [name, options] of Object.entries(directories)) {
 
       // Earlier releases reject identity files and segments that have this format number.
       for (const [file, bytes] of bytesIn(dataDir)) {
-        if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 8, file);
-        else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 8, file);
+        if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 9, file);
+        else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 9, file);
         else t.regex(file, /\.(snapshot|receipts)$|\bballast$/);
       }
     },
@@ -120,6 +123,7 @@ for (const name of [
   '93bf763-replayed',
   'f8e6013-deferred',
   'f4595cf-closed',
+  'd097711-closed',
 ]) {
   test.serial(
     `the export ${name} is restored with all its data, and the file is not modified`,
@@ -266,5 +270,52 @@ test.serial(
     for (const [key, value] of Object.entries(valuesOf(Buffer.from('hi')))) {
       t.true((await cluster.cas(key, value, 'swapped')).succeeded, key);
     }
+  },
+);
+
+/** Returns the list machine with some of its properties replaced. */
+function editedMachine(properties: string): URL {
+  const source = `import * as list from '${listMachine}';
+    export const createStateMachine = () => ({ ...list.createStateMachine(), ${properties} });`;
+  return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+}
+
+test.serial(
+  'changed code is checked against the receipts of 0.8.0, and a rejection leaves the directory as it was @slow',
+  async (t) => {
+    const { dataDir } = unpack(t, 'd097711-machine-killed');
+    const before = bytesIn(dataDir);
+
+    const stateMachine = editedMachine('apply: () => 0');
+    await t.throwsAsync(createCluster({ dataDir, threads: 0, stateMachine }), {
+      code: 'RAFT_WRONG_MACHINE',
+    });
+
+    t.deepEqual(bytesIn(dataDir), before);
+  },
+);
+
+test.serial(
+  'commands of 0.8.0 without receipts are replayed with a warning, and only by the first code that opens them @slow',
+  async (t) => {
+    const { dataDir, expected } = unpack(t, 'd097711-machine-killed');
+    const loseReceipts = (): void => {
+      for (const id of ['n1', 'n2', 'n3'])
+        rmSync(join(dataDir, id, 'machines.receipts'), { force: true });
+    };
+    const open = (properties: string) =>
+      createCluster({ dataDir, threads: 0, tickMs: 50, stateMachine: editedMachine(properties) });
+    loseReceipts();
+    const warned = once(process, 'warning');
+    {
+      await using cluster = await open('version: 1');
+      t.deepEqual(await contentsOf(cluster), expected);
+      await cluster.waitForConverged();
+      await cluster.crash(cluster.nodes, { restart: false });
+    }
+    loseReceipts();
+
+    t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
+    await t.throwsAsync(open('version: 1, apply: () => 0'), { code: 'RAFT_WRONG_MACHINE' });
   },
 );

@@ -38,6 +38,7 @@ export const promised = {
   'state-machine/contents stateBytesMax': 'Total size of the store',
   'state-machine/machine-results queryResultBytesMax': 'Encoded result of a query',
   'state-machine/machine-results messageMax': 'Message of an error',
+  'state-machine/receipts stateBytesMax': 'State that changed code can replay',
   'state-machine/memory/memory memoryBytesMax': 'Memory for one node',
   'state-machine/memory/published slotsMax': 'Nodes including learners',
   'state-machine/queries/failure-response valuesBytesMax': 'failed checks of one atomic write',

@@ -33,7 +33,8 @@ export function isRunning(pid: number): boolean {
   }
 }
 
-function bootId(): string | undefined {
+/** Returns eight hexadecimal digits that change when the machine restarts. Linux only. */
+export function bootId(): string | undefined {
   return tryOrUndefined(() =>
     fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8),
   );

@@ -135,7 +135,9 @@ export function* deleteNodeFiles(
   // The ballast is a file that holds disk space in reserve for when the disk is full.
   const paths = fs
     .list(directory)
-    .filter((name) => isNodeFile(name) || name === ballastName || name.endsWith('.receipts'))
+    .filter(
+      (name) => isNodeFile(name) || name === ballastName || /\.(?:receipts|inputs)$/.test(name),
+    )
     .map((name) => join(directory, name))
     .filter((path) => !signposts.includes(path));
   // An interrupted creation may have left nothing but the draft of the membership record.

@@ -20,6 +20,7 @@ import { MachineHost } from '../../state-machine/machine-host.js';
 import { assertSyncAllowed } from '../../storage/directory/directory-lock.js';
 import { checkMachines, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { probeMachines } from '../machine-probe.js';
 import { inheritanceOf } from '../node-preloads.js';
 import type { ResolvedOptions } from '../options.js';
 
@@ -83,6 +84,8 @@ function checkNames({ dataDir = {} }: ResolvedOptions, machines: Map<string, Mac
 async function machinesOf(options: ResolvedOptions): Promise<Map<string, MachineHost>> {
   const machines = new Map<string, MachineHost>();
   if (options.worker !== undefined) return machines;
+  // Identify the code as it is imported, because a deployment may replace it before a takeover.
+  if (options.threads === 0) await probeMachines(options, await inheritanceOf(options));
   for (const [slot, url] of Object.entries(options.machines)) {
     const machine =
       options.threads === 0 ? await loadMachine(url) : await loadMachineStub(url, options);

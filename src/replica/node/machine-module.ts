@@ -13,7 +13,6 @@ import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
 import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.js';
 import { appendAdvice } from '../../storage/storage-error.js';
 import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
-import { sourceOf } from './machine-source.js';
 
 /**
  * Replaces `import()`. Defined only when this code runs in the bundled node script
@@ -37,8 +36,6 @@ export const machineMethods = ['apply', 'query', 'snapshot', 'restore'] as const
  */
 export async function loadMachine(url: string): Promise<Machine> {
   if (isAbsentMachine(url)) return absentMachineOf(url);
-  // Read the source at the time of the import, because a deployment may replace the files later.
-  sourceOf(url);
   return (await loadMachineFactory(url))();
 }
 

@@ -10,21 +10,15 @@ import type { ActorContext } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
 import type { MemberTable } from '../../base/memory/member-table.js';
-import { systemClock } from '../../base/time/clock.js';
-import type { Machine } from '../../protocol/custom-machine.js';
 import { MachineHost } from '../../state-machine/machine-host.js';
-import { Receipts } from '../../state-machine/receipts.js';
 import { bootReplica, type Incarnation } from '../boot.js';
 import type { Exchange } from '../channel.js';
 import { bootWithInputLog, type LoggedReplica } from '../input-log/logged-boot.js';
 import { isAbsentMachine } from './absent-machine.js';
-import { sourceOf } from './machine-source.js';
+import { type Machines, receiptStoreOf } from './node-machines.js';
 import type { ClusterHandlers, NodeNotice } from './node-notices.js';
 import type { NodeRecord } from './node-record.js';
 import type { OpenedStorage } from './node-storage.js';
-
-/** The custom state machines of a node, by slot (the key under which each is registered). */
-export type Machines = ReadonlyMap<string, Machine>;
 
 /**
  * Boots a replica from an open storage, and records its inputs for playback if `recordTo` is set.
@@ -49,7 +43,7 @@ export function bootNode(
     wake: (to) => context.space.ring(to),
     hasFaults: () => context.space.isWaiting(supervisorId),
   };
-  const hosts = Array.from(machines, ([slot, machine]) => {
+  const hosts = Array.from(machines, ([slot, { machine }]) => {
     const isPlaceholder = isAbsentMachine(data.machines[slot] ?? '');
     return [slot, new MachineHost(machine, { isPlaceholder })] as const;
   });
@@ -73,14 +67,7 @@ export function bootNode(
     onDurable: () => context.wake(),
     onSpaceFreed,
     machines: new Map(hosts),
-    receipts:
-      receipts &&
-      new Receipts({
-        stored: receipts.readAll(),
-        sources: new Map(Object.entries(data.machines).map(([slot, url]) => [slot, sourceOf(url)])),
-        store: (receipt) => receipts.append(receipt),
-        nowMs: () => systemClock.nowMs(),
-      }),
+    receipts: receipts && receiptStoreOf(data, machines, receipts),
     memory: data.memory,
   };
   const { recordTo } = data;

@@ -10,6 +10,7 @@
 
 import type { ReplicaRecord } from '../boot.js';
 import type { InputLogDestination } from '../input-log/logged-boot.js';
+import type { MachineInputs } from './machine-identity.js';
 import type { StorageRecord } from './node-storage.js';
 
 /** The options of the replica and of its storage, plus what the node needs to run on a thread. */
@@ -40,6 +41,10 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
    * is registered).
    */
   readonly machines: Readonly<Record<string, string>>;
+  /** What each of those modules depends on, by URL, where that is known. */
+  readonly machineInputs?: Readonly<Record<string, MachineInputs | undefined>> | undefined;
+  /** Whether the node's thread runs nothing but nodes. Default: it is the application's thread. */
+  readonly isOnOwnThread?: boolean;
   /**
    * The shared memory that holds this node's copy of the store's keys and values. Clients in other
    * threads can read it directly.

@@ -36,10 +36,10 @@ import type { ChangeCondition } from '../membership/leader-changes.js';
 import { costOf } from '../snapshots/pace.js';
 import { type ClosingSaveOptions, saveAtClose } from './closing-save.js';
 import { FailedNode, packFailure } from './failed-node.js';
-import { loadMachine } from './machine-module.js';
-import { bootNode, type Machines } from './node-boot.js';
+import { bootNode } from './node-boot.js';
 import { handleCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
+import { loadMachines, type Machines } from './node-machines.js';
 import type { NodeRecord } from './node-record.js';
 import { reportOf } from './node-reports.js';
 import { isStorageFailure, type OpenedStorage, openNodeStorage } from './node-storage.js';
@@ -61,11 +61,9 @@ export function runNode(): Promise<void> {
 export async function startNode(context: ActorContext<NodeRecord>): Promise<Behavior> {
   const { storage, isShared } = context.data;
   if (isShared && storage.kind === 'file') await readAhead(storage.options.directory);
-  const urls = Object.entries(context.data.machines);
-  if (urls.length === 0) return openNode(context, new Map());
-  const loading = urls.map(async ([slot, url]) => [slot, await loadMachine(url)] as const);
-  return Promise.all(loading).then(
-    (machines) => openNode(context, new Map(machines)),
+  if (Object.keys(context.data.machines).length === 0) return openNode(context, new Map());
+  return loadMachines(context.data).then(
+    (machines) => openNode(context, machines),
     (error: unknown) => new FailedNode(context, packFailure(error)),
   );
 }
@@ -120,7 +118,9 @@ class Node implements InternalBehavior {
     const members = new MemberTable(context.data.members);
     this.#context = context;
     this.#timeline = timeline && new RevisionTimeline(timeline);
-    this.#names = Object.fromEntries(Array.from(machines, ([at, { name }]) => [at, name ?? '']));
+    this.#names = Object.fromEntries(
+      Array.from(machines, ([at, { machine }]) => [at, machine.name ?? '']),
+    );
     const opened = openNodeStorage(context.data, this.#names, (work) => {
       this.#pendingCallbacks.push(work);
       context.wake();

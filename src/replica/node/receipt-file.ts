@@ -4,13 +4,35 @@
  * (`state-machine/receipts.ts`).
  *
  * A receipt is written before the response, so it survives the death of the process. The file is
- * never synced, and its errors are ignored, because a missing receipt only skips a check.
+ * never synced, and a write may fail, because only changed code needs receipts, and is rejected
+ * without them.
+ *
+ * A process can also die between logging a command and applying it. To tell that from a lost
+ * receipt, a leader's file ends with a note of its pending entries, which the next write overwrites:
+ *
+ *     receipt | receipt | receipt | note
+ *
+ * The note is trusted only until the operating system restarts, because a power failure can bring
+ * back an outdated one.
  */
+import { truncateSync } from 'node:fs';
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
-import { type Receipt, readReceipts, receiptBytes, writeReceipt } from '../../protocol/receipt.js';
+import { bootId } from '../../base/system/node-machine.js';
+import { wallClockMs } from '../../base/time/clock.js';
+import {
+  type PendingEntries,
+  type Receipt,
+  readPendingNote,
+  readReceipts,
+  receiptBytes,
+  writePendingNote,
+  writeReceipt,
+} from '../../protocol/receipt.js';
 import { nodeFileSystem, type OpenFile } from '../../storage/file-system/file-system.js';
+import { storageFailure } from '../../storage/storage-error.js';
 
 /** The directories that contain a cluster's receipt files. Structured-cloneable. */
 export interface ReceiptPlaces {
@@ -29,40 +51,56 @@ const fileName = 'machines.receipts';
 const spareEntries = 1024;
 /** A file with fewer receipts than this is not worth trimming. */
 const trimCountMin = 8192;
+/** The error of a boot time that is computed from two clocks, in seconds. */
+const bootError = 2;
 
 export class ReceiptFile implements Disposable {
-  readonly #places: ReceiptPlaces;
+  readonly places: ReceiptPlaces;
+  readonly #path: string;
   readonly #seed: number;
+  readonly #boot = currentBoot();
   readonly #snapshotIndex: () => number;
-  readonly #bytes = Buffer.alloc(receiptBytes);
   #file: OpenFile | undefined;
   /** The number of receipts in the file. */
   #count = 0;
+  /** Whether the file may end with a note that this node has written since it started. */
+  #hasNote = false;
   /** The snapshot index at the last `#trim`. */
   #trimmedAt = 0;
 
   constructor(places: ReceiptPlaces, snapshotIndex: () => number) {
-    this.#places = places;
+    this.places = places;
+    this.#path = join(places.own, fileName);
     this.#seed = crc32(places.clusterId);
     this.#snapshotIndex = snapshotIndex;
   }
 
-  /** Yields the receipts of all nodes for the entries after this node's snapshot. */
-  *readAll(): Generator<Receipt> {
-    for (const directory of this.#places.all) {
-      const bytes = tryOrUndefined(() => bytesIn(join(directory, fileName)));
-      if (bytes) yield* readReceipts(bytes, this.#seed, this.#snapshotIndex());
-    }
+  /** Returns all nodes' receipts for the entries after this node's snapshot, and the last note. */
+  read(): { receipts: Receipt[]; pending: PendingEntries | undefined } {
+    const files = this.places.all.flatMap(
+      (directory) => tryOrUndefined(() => [bytesIn(join(directory, fileName))]) ?? [],
+    );
+    const after = this.#snapshotIndex();
+    const receipts = files.flatMap((bytes) => [...readReceipts(bytes, this.#seed, after)]);
+    const notes = files.flatMap((bytes) => readPendingNote(bytes, this.#seed) ?? []);
+    const [note] = notes.sort((a, b) => b.term - a.term);
+    const isTrusted = note !== undefined && Math.abs(note.boot - this.#boot) <= bootError;
+    return { receipts, pending: isTrusted ? note : undefined };
   }
 
-  append(receipt: Receipt): void {
-    tryOrUndefined(() => {
-      if (this.#file === undefined) this.#open();
-      writeReceipt(receipt, this.#bytes, this.#seed);
-      this.#file?.write(this.#bytes, this.#count * receiptBytes);
-      this.#count += 1;
-      if (this.#count >= trimCountMin && this.#snapshotIndex() > this.#trimmedAt) this.#trim();
-    });
+  /** Throws `RAFT_STORAGE_FAILED` only if an outdated note can be neither replaced nor removed. */
+  write(receipts: readonly Receipt[], pending: PendingEntries | undefined): void {
+    if (this.#count >= trimCountMin && this.#snapshotIndex() > this.#trimmedAt) {
+      tryOrUndefined(() => this.#trim());
+    }
+    try {
+      const file = this.#file ?? this.#open();
+      this.#hasNote ||= pending !== undefined;
+      file.write(this.#encode(receipts, pending), this.#count * receiptBytes);
+      this.#count += receipts.length;
+    } catch {
+      if (this.#hasNote) this.#removeNote();
+    }
   }
 
   [Symbol.dispose](): void {
@@ -70,30 +108,54 @@ export class ReceiptFile implements Disposable {
     this.#file = undefined;
   }
 
-  #open(): void {
-    const path = join(this.#places.own, fileName);
-    this.#file = nodeFileSystem.open(path, nodeFileSystem.exists(path) ? 'existing' : 'create');
-    this.#count = Math.floor(this.#file.size() / receiptBytes);
+  #open(): OpenFile {
+    const mode = nodeFileSystem.exists(this.#path) ? 'existing' : 'create';
+    const file = nodeFileSystem.open(this.#path, mode);
+    this.#file = file;
+    if (!this.#hasNote) this.#count = Math.floor(file.size() / receiptBytes);
+    return file;
+  }
+
+  #encode(receipts: readonly Receipt[], pending: PendingEntries | undefined): Buffer {
+    const bytes = Buffer.allocUnsafe((receipts.length + (pending ? 1 : 0)) * receiptBytes);
+    for (const [at, receipt] of receipts.entries()) {
+      writeReceipt(receipt, bytes.subarray(at * receiptBytes), this.#seed);
+    }
+    if (pending === undefined) return bytes;
+    writePendingNote({ ...pending, boot: this.#boot }, bytes.subarray(-receiptBytes), this.#seed);
+    return bytes;
+  }
+
+  /** The note would otherwise claim that the commands without a receipt were never answered. */
+  #removeNote(): void {
+    try {
+      truncateSync(this.#path, this.#count * receiptBytes);
+      this.#hasNote = false;
+    } catch (error) {
+      throw storageFailure(error, 'writing the receipts of the state machines', this.places.own);
+    }
   }
 
   /** Replaces the file with one that has only the receipts that are still needed. */
   #trim(): void {
-    const path = join(this.#places.own, fileName);
     this.#trimmedAt = this.#snapshotIndex();
-    const kept = [...readReceipts(bytesIn(path), this.#seed, this.#trimmedAt - spareEntries)];
-    const bytes = Buffer.alloc(kept.length * receiptBytes);
-    for (const [at, receipt] of kept.entries()) {
-      writeReceipt(receipt, bytes.subarray(at * receiptBytes), this.#seed);
-    }
-    const draftPath = join(this.#places.own, `next-${fileName}`);
+    const kept = [...readReceipts(bytesIn(this.#path), this.#seed, this.#trimmedAt - spareEntries)];
+    const draftPath = join(this.places.own, `next-${fileName}`);
     {
       using draft = nodeFileSystem.open(draftPath, 'create');
-      draft.write(bytes, 0);
+      draft.write(this.#encode(kept, undefined), 0);
     }
     this[Symbol.dispose]();
-    nodeFileSystem.rename(draftPath, path, { throws: true });
-    this.#open();
+    nodeFileSystem.rename(draftPath, this.#path, { throws: true });
+    this.#hasNote = false;
   }
+}
+
+/** Returns the id of this boot on Linux, and elsewhere its time in seconds since 1970. */
+function currentBoot(): number {
+  const id = bootId();
+  if (id !== undefined) return Number.parseInt(id, 16) >>> 0;
+  return (wallClockMs() / 1_000 - (tryOrUndefined(uptime) ?? 0)) >>> 0;
 }
 
 function bytesIn(path: string): Buffer {

@@ -4,9 +4,9 @@
  * and acts on the result.
  *
  * A checkpoint is due mainly when the log has grown long relative to the state or to the log's
- * capacity, when replaying the log would cost more than saving, or when it would free disk space.
- * `isCheckpointDue` applies to a running node, and `isWorthSavingAtClose` to one that is shutting
- * down.
+ * capacity, when replaying the log would cost more than saving, when it would free disk space, or
+ * when the custom state machines have become idle. `isCheckpointDue` applies to a running node, and
+ * `isWorthSavingAtClose` to one that is shutting down.
  */
 import type { LogAmount } from './pace.js';
 
@@ -39,6 +39,13 @@ export interface CheckpointInputs {
   readonly ticksSinceCheckpoint: number;
   /** The ticks since an entry was last applied. */
   readonly idleTicks: number;
+  /**
+   * Present if the log on disk has commands for custom state machines that no snapshot covers. The
+   * ticks count from the last such command, and from the last snapshot taken because they were idle.
+   */
+  readonly machines?:
+    | { readonly idleTicks: number; readonly ticksSinceIdleSave: number }
+    | undefined;
   /** Whether the log keeps entries that the last snapshot covers, because a member lacks them. */
   readonly hasTrailingEntries: boolean;
   /**
@@ -115,6 +122,11 @@ const burstLog = { bytesPerStateByte: 32, stateBytesMin: mebi / 2 } as const;
  * segments may remain, each up to twice as large as a snapshot.
  */
 const idleSlack = { snapshots: 4, checkpointFraction: 1 / 4 } as const;
+/**
+ * Custom state machines are saved after `idleTicks` without a command. Such snapshots are at least
+ * `spacingTicks` apart, and write at most `bytesPerTick` on average.
+ */
+const machineSave = { idleTicks: 100, spacingTicks: 1_000, bytesPerTick: 2 ** 10 } as const;
 /** A state of this size or more is never saved just to shorten replay. */
 const largeStateBytes = 8 * mebi;
 /** The least disk space that a snapshot must free to be worth writing for that purpose. */
@@ -147,6 +159,7 @@ export function isCheckpointDue(facts: CheckpointInputs): boolean {
     if (!mayWork || ticksSinceCheckpoint < pauseTicks.failure) return false;
   }
   if (facts.isPartialDue || isLogLong(facts)) return true;
+  if (ticksUntilMachineSave(facts) === 0) return true;
   // A large state is measured less often: the pause is one tick per MiB, up to
   // `pauseTicks.measure`.
   if (facts.mustMeasure && ticksSinceCheckpoint >= Math.min(pauseTicks.measure, nextBytes / mebi)) {
@@ -218,6 +231,18 @@ export function ticksUntilLogSave(facts: CheckpointInputs): number {
   const ticks = Math.max(isLong ? 0 : ticksUntilReplaySave(facts), postponedTicks(facts));
   if (unsaved.entries === 0 || !hasExcessFiles(facts)) return ticks;
   return Math.min(ticks, Math.max(0, pauseTicks.idle - facts.idleTicks));
+}
+
+/**
+ * Returns the ticks until idle custom state machines are saved, or `Infinity`. With that snapshot,
+ * changed code has no commands to replay even if the process is killed.
+ */
+export function ticksUntilMachineSave(facts: CheckpointInputs): number {
+  const { machines, hasTransfer } = facts;
+  if (machines === undefined || hasTransfer) return Number.POSITIVE_INFINITY;
+  const { idleTicks, spacingTicks, bytesPerTick } = machineSave;
+  const spacing = Math.max(spacingTicks, Math.ceil(stateBytesOf(facts) / bytesPerTick));
+  return Math.max(0, idleTicks - machines.idleTicks, spacing - machines.ticksSinceIdleSave);
 }
 
 /**

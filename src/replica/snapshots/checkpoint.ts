@@ -23,6 +23,7 @@ import {
   isWorthSavingAtClose,
   pauseTicks,
   ticksUntilLogSave,
+  ticksUntilMachineSave,
   wouldFreeSpace,
 } from './checkpoint-policy.js';
 import type { ExportStream } from './export-stream.js';
@@ -76,6 +77,10 @@ export class Checkpoint {
   #peakBytes = 0;
   #isCatchingUp = false;
   #appliedAtTick = 0;
+  /** The last entry with a command for a custom state machine, and when it was applied. */
+  #lastCommand = { index: 0, tick: 0 };
+  /** When the last checkpoint of idle custom state machines began. */
+  #idleSaveAtTick = Number.NEGATIVE_INFINITY;
 
   constructor(parts: CheckpointParts) {
     this.#parts = parts;
@@ -102,7 +107,9 @@ export class Checkpoint {
     // more.
     const reliefTicks = pauseTicks.relief - this.#ticksSinceCheckpoint;
     if (reliefTicks > 0 && this.#parts.storage.disk !== undefined) return reliefTicks;
-    return ticksUntilLogSave(this.#policyInputs) || Number.POSITIVE_INFINITY;
+    const facts = this.#policyInputs;
+    const never = Number.POSITIVE_INFINITY;
+    return Math.min(ticksUntilLogSave(facts) || never, ticksUntilMachineSave(facts) || never);
   }
 
   /** The ticks since an entry was last applied. */
@@ -159,6 +166,8 @@ export class Checkpoint {
   /** Records that an entry was applied. */
   recordApplied(byteLength: number, commands: number): void {
     this.#appliedAtTick = this.#parts.raft.ticks;
+    const index = this.#parts.receipts?.lastCommandIndex ?? 0;
+    if (index > this.#lastCommand.index) this.#lastCommand = { index, tick: this.#appliedAtTick };
     this.#unsaved.commands += commands;
     this.#unsaved.entries += 1;
     this.#unsaved.bytes += byteLength;
@@ -206,9 +215,9 @@ export class Checkpoint {
    * background work (`Pace`) allows. Returns true if more work is ready immediately.
    */
   step(lastApplied: number): boolean {
-    const { raft, storage, pace, space, limits, uncheckedIndex = 0 } = this.#parts;
+    const { raft, storage, pace, space, limits, receipts } = this.#parts;
     // A snapshot of a replay that is about to fail its check would make the wrong state permanent.
-    if (lastApplied < uncheckedIndex) return false;
+    if (receipts?.isChecking) return false;
     // Keep the snapshot that is being sent to a follower, even if newer ones are taken. If each new
     // one restarted the transfer, the follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
@@ -290,6 +299,7 @@ export class Checkpoint {
       peakBytes: this.#peakBytes,
       ticksSinceCheckpoint: this.#ticksSinceCheckpoint,
       idleTicks: this.idleTicks,
+      machines: this.#unsavedMachines,
       hasTrailingEntries: storage.log.firstIndex <= storage.log.snapshotIndex,
       failure: this.#hasFailed ? { isChanged } : undefined,
       hasTransfer: raft.transfer !== undefined,
@@ -298,6 +308,13 @@ export class Checkpoint {
       isShortOfDisk: this.isShortOfDisk,
       disk,
     };
+  }
+
+  get #unsavedMachines(): CheckpointInputs['machines'] {
+    const { raft, storage } = this.#parts;
+    if (this.#lastCommand.index <= storage.log.snapshotIndex) return undefined;
+    const idleTicks = raft.ticks - this.#lastCommand.tick;
+    return { idleTicks, ticksSinceIdleSave: raft.ticks - this.#idleSaveAtTick };
   }
 
   #isExportDue(lastApplied: number): boolean {
@@ -329,6 +346,7 @@ export class Checkpoint {
   #attempt(name: SnapshotName, partial?: PartialSnapshot): Omit<CheckpointTarget, 'sink'> {
     const { raft } = this.#parts;
     const covered = { ...this.#unsaved };
+    if (ticksUntilMachineSave(this.#policyInputs) === 0) this.#idleSaveAtTick = raft.ticks;
     this.#triedEntries = covered.entries;
     this.#mustMeasure = false;
     this.#peakBytes = 0;

@@ -33,7 +33,7 @@ type Originals = Readonly<Record<string, string>>;
 
 /** Whether a file with this name is part of a node's stored state. */
 export function isNodeFile(name: string): boolean {
-  return /\.(?:wal|snapshot|json|receipts)(?:\.staged)?$/.test(name);
+  return /\.(?:wal|snapshot|json|receipts|inputs)(?:\.staged)?$/.test(name);
 }
 
 /**

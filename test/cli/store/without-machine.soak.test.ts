@@ -7,8 +7,11 @@
  * cannot compute the results, and relies on markers in the log that show where the node stopped.
  */
 import { spawnSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import test from 'ava';
+import { directoryOf } from '../../support/directory.js';
 import { closedPlace, newPlace } from './stores.js';
 
 const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
@@ -19,11 +22,13 @@ const index = new URL('../../../src/index.js', import.meta.url);
  * snapshot.
  */
 function killedPlace(t, program: string, { killAt = 0, ...options }) {
-  const place = newPlace(t, { ...options, stateMachine });
+  const url = pathToFileURL(join(directoryOf(t), 'machine.mjs'));
+  const place = newPlace(t, { ...options, stateMachine: url });
   const machine = `
     import * as tickets from '${stateMachine}';
     export function createStateMachine() {
       const machine = tickets.createStateMachine();
+      if (!process.env.IS_DOOMED) return machine;
       const apply = (command) => {
         if (machine.query() + 1 === ${killAt}) process.kill(process.pid, 'SIGKILL');
         return machine.apply(command);
@@ -31,23 +36,20 @@ function killedPlace(t, program: string, { killAt = 0, ...options }) {
       return { ...machine, apply, *snapshot() { for (;;) yield new Uint8Array(1); } };
     }`;
   const all = { size: 1, dataDir: place.dataDir, requestTimeoutMs: 60_000, ...options };
-  writeFileSync(`${place.dataDir}-machine.mjs`, machine);
+  writeFileSync(url, machine);
   writeFileSync(
     `${place.dataDir}.mjs`,
     `import { createCluster } from '${index}';
-    const stateMachine = new URL('./data-machine.mjs', import.meta.url);
+    const stateMachine = new URL('${url}');
     const cluster = await createCluster({ ...${JSON.stringify(all)}, stateMachine });
     ${program};
     process.kill(process.pid, 'SIGKILL');`,
   );
   const { signal, stderr } = spawnSync(process.execPath, [`${place.dataDir}.mjs`], {
     timeout: 60_000,
+    env: { ...process.env, IS_DOOMED: '1' },
   });
   t.is(signal, 'SIGKILL', `${stderr}`);
-  // The tests continue with the real state machine, which would not match these receipts.
-  for (const id of ['n1', 'n2', 'n3']) {
-    rmSync(`${place.dataDir}/${id}/machines.receipts`, { force: true });
-  }
   return place;
 }
 

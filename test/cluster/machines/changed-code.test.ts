@@ -5,69 +5,45 @@
  * machine's `replays` lists the earlier versions whose commands it may replay. "Unstable" code
  * returns different snapshots or results on each run.
  */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { watch } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import test, { type ExecutionContext } from 'ava';
+import { fileURLToPath } from 'node:url';
+import { crc32 } from 'node:zlib';
+import test from 'ava';
 import { createCluster, openStore } from '../../../src/index.js';
-import { receiptBytes } from '../../../src/protocol/receipt.js';
+import {
+  type PendingNote,
+  readPendingNote,
+  receiptBytes,
+  writePendingNote,
+} from '../../../src/protocol/receipt.js';
+import { bytesOf } from '../../../src/protocol/snapshot-format.js';
+import { MachineHost } from '../../../src/state-machine/machine-host.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../support/directory.js';
 import { hangMs } from '../../support/hang.js';
-
-/** The parts of a release's source code. `imported` is a separate module that exports the fee. */
-interface Code {
-  readonly imported?: string;
-  readonly result?: string;
-  readonly padding?: string;
-  readonly members?: string;
-}
+import {
+  type Code,
+  crash,
+  deploy,
+  large,
+  type Release,
+  refusal,
+  totalOf,
+} from './fixtures/till.js';
 
 const fee = { imported: 'export const fee = 5;' };
-const refusal = { code: 'RAFT_WRONG_MACHINE', message: /open the store once with the previous/ };
-
-/** Writes a cash register state machine into a new folder, and returns the options that open it. */
-function deploy(t: ExecutionContext, dataDir: string, code: Code) {
-  const {
-    imported = 'export const fee = 0;',
-    result = 'total',
-    padding = "''",
-    members = '',
-  } = code;
-  const folder = directoryOf(t);
-  writeFileSync(join(folder, 'fee.mjs'), imported);
-  writeFileSync(
-    join(folder, 'till.mjs'),
-    `import { fee } from './fee.mjs';
-    export const createStateMachine = () => {
-      let total = 0;
-      return {
-        apply: (cents) => ((total += cents - fee), ${result}),
-        query: () => total,
-        snapshot: () => Buffer.from(total + ' ' + ${padding}),
-        restore: (bytes) => void (total = parseInt(Buffer.from(bytes).toString())),
-        ${members}
-      };
-    };`,
-  );
-  return { dataDir, stateMachine: pathToFileURL(join(folder, 'till.mjs')), threads: 0 };
-}
-
-type Release = ReturnType<typeof deploy>;
-
-/** Deposits 300 and stops the nodes without a snapshot. */
-async function crash(release: Release): Promise<void> {
-  await using cluster = await createCluster(release);
-  for (let count = 0; count < 3; count += 1) await cluster.submit(100);
-  await Promise.all(cluster.nodes.map((id) => cluster.crash(id, { restart: false })));
-}
-
-async function totalOf(release: Release): Promise<unknown> {
-  await using cluster = await createCluster(release);
-  return await cluster.query(null);
-}
 
 test.serial('after a clean close, changed code keeps the state, also on a new node', async (t) => {
   const dataDir = directoryOf(t);
@@ -95,6 +71,10 @@ const changes: Record<string, readonly [before: Code, after: Code]> = {
   'a state that is too large for checksums @slow': [
     { result: 'null', padding: "'x'.repeat(2 ** 19)" },
     { result: 'null', padding: "'x'.repeat(2 ** 19)", imported: 'export const fee = 0; // Free.' },
+  ],
+  'a large state that has a version @slow': [
+    { ...large, members: 'version: 1' },
+    { ...large, members: 'version: 1', ...fee },
   ],
 };
 for (const [title, [before, after]] of Object.entries(changes)) {
@@ -153,6 +133,21 @@ test.serial(
     t.teardown(() => delete process.env['TILL_FEE']);
 
     await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+  },
+);
+
+test.serial(
+  'after a crash, a change to a variable that apply() reads is detected @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const code = { result: 'void (total -= Number(process.env.TILL_TAX ?? 0))' };
+    await crash(deploy(t, dataDir, code));
+    process.env['TILL_TAX'] = '5';
+    t.teardown(() => delete process.env['TILL_TAX']);
+
+    await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+    delete process.env['TILL_TAX'];
+    t.is(await totalOf(deploy(t, dataDir, code)), 300);
   },
 );
 
@@ -336,5 +331,141 @@ test.serial(
 
     await using store = await join(old);
     t.is(await store.machine('till').query(null), 300);
+  },
+);
+
+test.serial(
+  'an idle state machine is saved, so changed code opens after a crash @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    {
+      await using cluster = await createCluster({
+        ...deploy(t, dataDir, large),
+        size: 1,
+        tickMs: 2,
+      });
+      const changes = watch(join(dataDir, 'n1'), { signal: AbortSignal.timeout(hangMs) });
+      const next = changes.next();
+      await cluster.submit(300);
+      for (let change = await next; !change.value?.filename?.endsWith('.snapshot');) {
+        change = await changes.next();
+      }
+      await changes.return?.();
+      await cluster.crash('n1', { restart: false });
+    }
+
+    t.is(await totalOf(deploy(t, dataDir, { ...large, ...fee })), 300);
+  },
+);
+
+test.serial('a slow snapshot() does not keep a harmless edit from opening @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const padding = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120)';
+  await crash(deploy(t, dataDir, { padding }));
+
+  t.is(await totalOf(deploy(t, dataDir, { padding, members: '// Edited.' })), 300);
+});
+
+test.serial('a receipt has the state even while an export is reading a snapshot', (t) => {
+  const pieces = [Buffer.from('ab'), Buffer.from('cd')];
+  const host = new MachineHost({ apply() {}, query() {}, snapshot: () => pieces, restore() {} });
+  const expected = { checksum: host.checksumAtOnce(4), bytes: bytesOf(host.contents()) };
+
+  const open = host.contents();
+  const checksum = host.checksumAtOnce(4);
+  pieces[1]?.fill(0);
+
+  t.deepEqual({ checksum, bytes: bytesOf(open) }, expected);
+});
+
+/** Deposits 300, and kills the process when a fourth command has been logged but not answered. */
+function killDuringCommand(release: Release, size: number): void {
+  const script = `
+    const { createCluster } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.js'))});
+    const stateMachine = new URL('${release.stateMachine}');
+    const cluster = await createCluster({ ...${JSON.stringify({ ...release, size })}, stateMachine });
+    for (let count = 0; count < 3; count += 1) await cluster.submit(100);
+    process.onCommand = () => process.kill(process.pid, 'SIGKILL');
+    await cluster.submit(100);`;
+  spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: hangMs });
+}
+
+const killable = { result: '(process.onCommand?.(), total)' };
+for (const size of [1, 3]) {
+  test.serial(
+    `a harmless edit opens if the process was killed before it answered the last command (cluster size ${size}) @slow`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      killDuringCommand(deploy(t, dataDir, killable), size);
+
+      await t.throwsAsync(totalOf(deploy(t, dataDir, { ...killable, ...fee })), refusal);
+      t.is(await totalOf(deploy(t, dataDir, { ...killable, members: '// Edited.' })), 400);
+    },
+  );
+}
+
+test.serial(
+  'after a reboot, a command without a receipt may have been answered, so changed code is rejected @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    killDuringCommand(deploy(t, dataDir, killable), 1);
+    const path = join(dataDir, 'n1/machines.receipts');
+    const seed = crc32(
+      JSON.parse(readFileSync(join(dataDir, 'n1/identity.json'), 'utf8')).clusterId,
+    );
+    const bytes = readFileSync(path);
+    const note = readPendingNote(bytes, seed) as PendingNote;
+    const earlier = { ...note, boot: (note.boot + 1_000) >>> 0 };
+    writePendingNote(earlier, bytes.subarray(-receiptBytes), seed);
+    writeFileSync(path, bytes);
+
+    await t.throwsAsync(
+      totalOf(deploy(t, dataDir, { ...killable, members: '// Edited.' })),
+      refusal,
+    );
+    t.is(await totalOf(deploy(t, dataDir, killable)), 400);
+  },
+);
+
+test.serial('code that lists the old version in replays needs no receipts @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  await crash({ ...deploy(t, dataDir, { members: 'version: 1' }), size: 1 });
+  rmSync(join(dataDir, 'n1/machines.receipts'));
+
+  await t.throwsAsync(totalOf(deploy(t, dataDir, { ...fee, members: 'version: 1' })), refusal);
+  t.is(await totalOf(deploy(t, dataDir, { ...fee, members: 'version: 2, replays: [1]' })), 285);
+});
+
+test.serial('a store that is restored from a backup checks its later commands @slow', async (t) => {
+  const [restoreFrom, dataDir] = [join(directoryOf(t), 'backup'), directoryOf(t)];
+  {
+    await using first = await createCluster({ ...deploy(t, directoryOf(t), large), size: 1 });
+    await first.submit(15);
+    await first.exportSnapshot(restoreFrom);
+  }
+  await crash({ ...deploy(t, dataDir, { ...large, ...fee }), size: 1, restoreFrom });
+
+  await t.throwsAsync(totalOf(deploy(t, dataDir, large)), refusal);
+  t.is(await totalOf(deploy(t, dataDir, { ...large, ...fee })), 300);
+});
+
+test.serial(
+  'a node that receives the commands only after the crash also detects a changed variable @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const code = {
+      result: 'null',
+      imported: 'export const fee = Number(process.env.TILL_FEE ?? 0);',
+    };
+    {
+      await using cluster = await createCluster(deploy(t, dataDir, code));
+      await cluster.crash('n3', { restart: false });
+      await cluster.submit(300);
+      await cluster.crash(['n1', 'n2'], { restart: false });
+    }
+    process.env['TILL_FEE'] = '5';
+    t.teardown(() => delete process.env['TILL_FEE']);
+
+    await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
   },
 );

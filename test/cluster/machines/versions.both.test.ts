@@ -3,7 +3,6 @@
  * replayed by another version. `replays` lists the earlier versions whose commands a state machine
  * can apply. Replay is needed after a crash, whereas a clean close saves a snapshot.
  */
-import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
@@ -13,7 +12,7 @@ import { soak, test } from '../../support/soak.js';
 
 function open(dataDir: string | undefined, query: string, options: object = {}) {
   const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);
-  return createCluster({ dataDir, stateMachine, threads: 0, ...options });
+  return createCluster({ dataDir, stateMachine, threads: 0, tickMs: 50, ...options });
 }
 
 /** Leaves the command 5 in the logs, and in no snapshot. */
@@ -77,17 +76,13 @@ test.serial(
 );
 
 test.serial(
-  'a state machine that gains its first version warns when it replays commands that it cannot verify @slow',
+  'a state machine that gains its first version is rejected if its commands have no receipts @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     await killed(dataDir, '');
     for (const id of ['n1', 'n2', 'n3']) rmSync(join(dataDir, id, 'machines.receipts'));
-    const warned = once(process, 'warning');
 
-    await using cluster = await open(dataDir, 'version=2');
-
-    t.is(await cluster.query('sum'), 5);
-    t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
+    await t.throwsAsync(open(dataDir, 'version=2'), { code: 'RAFT_WRONG_MACHINE' });
   },
 );
 

@@ -78,15 +78,15 @@ export const upgradeSteps: Record<string, Edits> = {
   "a store in memory is opened with ':memory:' instead of undefined": {
     'cluster/machines/versions.both.test': { 'open(undefined,': "open(':memory:'," },
   },
-  'data directories have format 8, and receipts for their state machines': {
+  'data directories have format 9, and receipts for their state machines': {
     'releases/newer-files.test': {
-      'format: 8,': 'format: 9,',
-      'withVersion(bytes, 8)': 'withVersion(bytes, 9)',
+      'format: 8,': 'format: 10,',
+      'withVersion(bytes, 8)': 'withVersion(bytes, 10)',
       'fill(10, 8, 9)': 'fill(30, 8, 9)',
-      'fill(8, 8, 9)': 'fill(9, 8, 9)',
+      'fill(8, 8, 9)': 'fill(10, 8, 9)',
     },
     'releases/stored-files.both.test': {
-      ', 7, file)': ', 8, file)',
+      ', 7, file)': ', 9, file)',
       '/\\.snapshot$|': '/\\.(snapshot|receipts)$|',
     },
   },

@@ -12,6 +12,7 @@ import {
   isCheckpointDue,
   isWorthSavingAtClose,
   ticksUntilLogSave,
+  ticksUntilMachineSave,
 } from '../../../src/replica/snapshots/checkpoint-policy.js';
 
 const mib = 2 ** 20;
@@ -150,4 +151,15 @@ test('a closing node saves a snapshot if its log is long relative to its state, 
   t.true(saves(long));
   t.false(saves({ ...long, unsaved: { entries: 0, commands: 0, bytes: 0 } }));
   t.false(saves({ ...long, failure: { isChanged: false } }));
+});
+
+test('idle state machines are saved soon, but less often the larger the state is', (t) => {
+  const ticksFor = (nextBytes: number, idleTicks: number, ticksSinceIdleSave: number): number =>
+    ticksUntilMachineSave({ ...calm, nextBytes, machines: { idleTicks, ticksSinceIdleSave } });
+
+  t.is(ticksUntilMachineSave(calm), Number.POSITIVE_INFINITY);
+  t.is(ticksFor(100 * mib, 30, Number.POSITIVE_INFINITY), 70);
+  t.is(ticksFor(100, 100, 100), 900);
+  t.is(ticksFor(100 * mib, 100, 0), 102_400, 'one KiB for each tick');
+  t.true(isCheckpointDue({ ...calm, machines: { idleTicks: 100, ticksSinceIdleSave: 2_000 } }));
 });

@@ -15,7 +15,7 @@ import {
   protocolVersion,
   readNotice,
 } from '../../../src/sharing/socket/notices.js';
-import { dataFormat } from '../../../src/storage/format.js';
+import { currentRules } from '../../../src/state-machine/settings.js';
 
 const runs = { seed: 25, numRuns: 500 };
 const anyFrame = fc.record({
@@ -143,6 +143,9 @@ test('a malformed notice is rejected, as is a handshake with an incompatible pro
     [4, 5, 6].map((newestProtocol) => protocolFor({ protocol: 1, newestProtocol })),
     [4, 5, 5],
   );
-  t.deepEqual([{ protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [7, dataFormat]);
+  t.deepEqual([{ protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [
+    7,
+    currentRules,
+  ]);
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });
 });

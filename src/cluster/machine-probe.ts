@@ -1,0 +1,136 @@
+/**
+ * Finds the inputs of each custom state machine: the modules that it loads, and the files and
+ * variables that they read while they load. Nodes compute the identity of their code from these
+ * (`replica/node/machine-identity.ts`).
+ *
+ * The state machine is loaded in a throwaway thread. On any other thread, a module that something
+ * else has already imported would not load again, and what it depends on would go unnoticed.
+ */
+import type { Inheritance } from '../actor/supervisor/preloads.js';
+import { isTrial, runTrial } from '../actor/supervisor/trial-thread.js';
+import { codeOf, type MachineInputs } from '../replica/node/machine-identity.js';
+import { runsMachines } from './node-spec.js';
+import type { ResolvedOptions } from './options.js';
+
+/** The inputs by module URL. They are missing for a module that no new thread can load. */
+export type InputsByUrl = Readonly<Record<string, MachineInputs | undefined>>;
+
+/** For `threads: 0`. This thread imports a module only once, even if its files change later. */
+const loadedHere = new Map<string, Promise<MachineInputs | undefined>>();
+
+/** Returns the inputs of the state machines, if they have a log on disk to replay. */
+export async function probeMachines(
+  options: ResolvedOptions,
+  inheritance: Inheritance,
+): Promise<InputsByUrl> {
+  const { dataDir, machines, threads, worker, startTimeoutMs: timeoutMs } = options;
+  // The `worker` script may be the only code that can load the state machines.
+  if (dataDir === undefined || !runsMachines(options) || worker !== undefined || isTrial) return {};
+  const probe = (url: string): Promise<MachineInputs | undefined> =>
+    runTrial(`const url = ${JSON.stringify(url)};${probeSource}`, { inheritance, timeoutMs }).then(
+      (inputs) => inputs as MachineInputs,
+      // If the module is at fault, the nodes report that.
+      () => undefined,
+    );
+  const probeOnce = async (url: string): Promise<MachineInputs | undefined> => {
+    const inputs = await probe(url);
+    if (inputs === undefined) loadedHere.delete(url);
+    return inputs && { ...inputs, code: codeOf(url, inputs) };
+  };
+  const found = Object.values(machines).map(async (url) => {
+    const inputs = threads === 0 ? loadedHere.getOrInsertComputed(url, probeOnce) : probe(url);
+    return [url, await inputs] as const;
+  });
+  return Object.fromEntries(await Promise.all(found));
+}
+
+/**
+ * The code of the throwaway thread. It is text, so that bundlers and coverage tools leave it alone.
+ *
+ * Loaders such as tsx, and Node.js itself, also read files and variables. A read therefore counts
+ * only if the nearest caller outside Node.js is one of the state machine's modules. Bun has no
+ * module hooks, but lists ES modules in `require.cache` too.
+ */
+const probeSource = `
+  const [fs, module, threads, { fileURLToPath, pathToFileURL }, { resolve }, { getCallSites }] =
+    ['fs', 'module', 'worker_threads', 'url', 'path', 'util'].map((name) => process.getBuiltinModule('node:' + name));
+  const { cache } = module.createRequire(process.execPath);
+  const preloaded = new Set(Object.keys(cache));
+  const [modules, loaded, reads] = [new Set(), new Set(), []];
+  const nameOf = (name) => (name?.startsWith('file:') ? fileURLToPath(name) : name);
+  let loaderDepth = 0;
+  const inLoader = (next, ...given) => {
+    loaderDepth += 1;
+    try { return next(...given); } finally { loaderDepth -= 1; }
+  };
+  module.registerHooks?.({
+    resolve(specifier, context, next) {
+      const found = inLoader(next, specifier, context);
+      const parent = nameOf(context.parentURL);
+      const isLoaders = loaderDepth > 0 || (preloaded.has(parent) && !modules.has(parent));
+      if (!isLoaders && !module.isBuiltin(found.url)) modules.add(nameOf(found.url));
+      return found;
+    },
+    load(name, context, next) {
+      loaded.add(nameOf(name));
+      return inLoader(next, name, context);
+    },
+  });
+
+  const note = (kind, name) => {
+    if (loaderDepth > 0 || typeof name !== 'string') return;
+    const callers = getCallSites(10, { sourceMap: false }).map((site) => site.scriptName);
+    const isOutside = (file) => file && file !== callers[0] && !/^node:(?!internal.modules)/.test(file);
+    reads.push([kind, name, nameOf(callers.find(isOutside))]);
+  };
+  const watch = (kind, object) => new Proxy(object, {
+    get: (target, name) => (note(kind, name), target[name]),
+    has: (target, name) => (note(kind, name), name in target),
+    ...(kind === 'env' && { set: (target, name, value) => Reflect.set(target, name, value) }),
+  });
+  const watchCalls = (kind, object, method, inputOf) => {
+    const call = object[method];
+    object[method] = Object.assign(function (...given) {
+      note(kind, inputOf(given[0]));
+      return call.apply(this, given);
+    }, call);
+  };
+  const watchProperty = (kind, object, name, value = object[name]) => Reflect.defineProperty(object, name, {
+    get: () => (note(kind, name), value),
+    set: (assigned) => void (value = assigned),
+  });
+  const pathOf = (file) => (typeof file === 'string' ? resolve(file) : nameOf(file?.href));
+  process.env = watch('env', process.env);
+  watchProperty('process', process, 'argv');
+  Reflect.setPrototypeOf(globalThis, watch('global', Object.getPrototypeOf(globalThis)));
+  for (const [name, { value, enumerable }] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
+    const isSetting = enumerable && typeof value !== 'function' && ![undefined, globalThis, process].includes(value);
+    if (isSetting) watchProperty('global', globalThis, name);
+  }
+  watchCalls('data', threads, 'getEnvironmentData', String);
+  for (const method of ['readFileSync', 'readFile', 'createReadStream']) watchCalls('file', fs, method, pathOf);
+  watchCalls('file', fs.promises, 'readFile', pathOf);
+  module.syncBuiltinESMExports?.();
+
+  const exported = await import(url);
+  const made = (exported.createStateMachine ?? exported.default?.createStateMachine)();
+  made?.catch?.(() => {});
+  if (module.registerHooks === undefined) {
+    modules.add(nameOf(import.meta.resolve(url)));
+    for (const path of Object.keys(cache)) {
+      if (!preloaded.has(path) && !/^(data|blob|node|bun):/.test(path)) modules.add(path);
+    }
+  }
+  // A preload may have loaded some of the modules already. The loop also visits what it adds.
+  for (const path of module.registerHooks ? modules : []) {
+    for (const child of cache[path]?.children ?? []) if (!module.isBuiltin(child.id)) modules.add(child.filename);
+    if (loaded.has(path) || path in cache || path.startsWith('data:')) continue;
+    await import(pathToFileURL(path) + '?probe').catch(() => {});
+  }
+  const own = reads.filter(([, , caller]) => modules.has(caller));
+  const isRegular = (path) => {
+    try { const stats = fs.statSync(path); return stats.isFile() && stats.size > 0; } catch { return false; }
+  };
+  const files = own.filter(([kind, path]) => kind === 'file' && isRegular(path)).map(([, path]) => path);
+  const variables = own.filter(([kind]) => kind !== 'file').map(([kind, name]) => kind + ':' + name);
+  return { modules: [...modules], files: [...new Set(files)], variables: [...new Set(variables)].sort() };`;

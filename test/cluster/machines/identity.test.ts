@@ -1,0 +1,156 @@
+/**
+ * Tests which changes count as changed code. The state machine is large and returns no results, so
+ * after a crash it opens if and only if its identity is the same. Each release is in another folder.
+ */
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import test, { type ExecutionContext } from 'ava';
+import { createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../support/directory.js';
+import { crash, deploy, large, type Release, refusal, totalOf } from './fixtures/till.js';
+
+interface Dependency {
+  /** The module that exports `fee`. If that is an object, `apply` calls its `valueOf`. */
+  readonly imported: string;
+  readonly filesOf: (cents: number) => Record<string, string | Uint8Array>;
+}
+
+/** A WebAssembly module whose export `cents` returns a number below 64. */
+function wasmOf(cents: number): Uint8Array {
+  const head = Buffer.from('0061736d010000000105016000017f03020100070901', 'hex');
+  return Uint8Array.of(...head, 5, ...Buffer.from('cents'), 0, 0, 10, 6, 1, 4, 0, 65, cents, 11);
+}
+
+const loader =
+  "import { createRequire } from 'node:module'; const load = createRequire(import.meta.url);";
+const nested = (cents: number) => ({
+  'rules.cjs': "module.exports = require('./cents.cjs');",
+  'cents.cjs': `module.exports = ${cents};`,
+});
+const dependencies: Record<string, Dependency> = {
+  'a CommonJS module that is loaded with createRequire': {
+    imported: `${loader} export const fee = load('./rules.cjs');`,
+    filesOf: nested,
+  },
+  'a JSON module': {
+    imported: "export { default as fee } from './cents.json' with { type: 'json' };",
+    filesOf: (cents) => ({ 'cents.json': String(cents) }),
+  },
+  'a source-phase import': {
+    imported: `import source rules from './rules.wasm';
+      export const fee = new WebAssembly.Instance(rules).exports.cents();`,
+    filesOf: (cents) => ({ 'rules.wasm': wasmOf(cents) }),
+  },
+  'the import target of a package that also has a require target': {
+    imported: "export { fee } from 'rules';",
+    filesOf: (cents) => ({
+      'rules/package.json': '{ "exports": { "import": "./new.mjs", "require": "./old.cjs" } }',
+      'rules/old.cjs': 'exports.fee = 0;',
+      'rules/new.mjs': `export const fee = ${cents};`,
+    }),
+  },
+  'a file with a computed name': {
+    imported: `import { readFile } from 'node:fs/promises';
+      export const fee = Number(await readFile(new URL('ce' + 'nts', import.meta.url)));`,
+    filesOf: (cents) => ({ cents: String(cents) }),
+  },
+  'a module that apply() loads': {
+    imported: `${loader} export const fee = { valueOf: () => load('./rules.cjs') };`,
+    filesOf: nested,
+  },
+  'an ES module that apply() loads': {
+    imported: `${loader} export const fee = { valueOf: () => load('./rules.mjs').cents };`,
+    filesOf: (cents) => ({
+      'rules.mjs': "export * from './cents.mjs';",
+      'cents.mjs': `export const cents = ${cents};`,
+    }),
+  },
+  'a file that apply() reads': {
+    imported: `import { readFileSync } from 'node:fs';
+      export const fee = { valueOf: () => Number(readFileSync(new URL('cents', import.meta.url))) };`,
+    filesOf: (cents) => ({ cents: String(cents) }),
+  },
+};
+
+function releaseOf(t: ExecutionContext, dataDir: string, uses: Dependency, cents: number): Release {
+  const release = deploy(t, dataDir, { ...large, imported: uses.imported });
+  const pathOf = (name: string): string => fileURLToPath(new URL(name, release.stateMachine));
+  for (const name of ['rules', 'node_modules']) mkdirSync(pathOf(name));
+  symlinkSync(pathOf('rules'), pathOf('node_modules/rules'), 'junction');
+  for (const [name, text] of Object.entries(uses.filesOf(cents))) writeFileSync(pathOf(name), text);
+  return { ...release, size: 1 };
+}
+
+for (const [title, uses] of Object.entries(dependencies)) {
+  test.serial(`the code includes ${title}, but not its path or its thread @slow`, async (t) => {
+    const dataDir = directoryOf(t);
+    await crash({ ...releaseOf(t, dataDir, uses, 0), threads: 1 });
+
+    await t.throwsAsync(totalOf(releaseOf(t, dataDir, uses, 5)), refusal);
+    t.is(await totalOf(releaseOf(t, dataDir, uses, 0)), 300);
+
+    // The changed code is now responsible for the log.
+    await crash(releaseOf(t, dataDir, uses, 5));
+    await t.throwsAsync(totalOf(releaseOf(t, dataDir, uses, 0)), refusal);
+    t.is(await totalOf(releaseOf(t, dataDir, uses, 5)), 585);
+  });
+}
+
+for (const title of [
+  'a CommonJS module that is loaded with createRequire',
+  'a module that apply() loads',
+]) {
+  test.serial(
+    `the code includes ${title}, even if the application has loaded it @slow`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      const loaded = async (cents: number): Promise<Release> => {
+        const release = releaseOf(t, dataDir, dependencies[title] as Dependency, cents);
+        createRequire(release.stateMachine)('./rules.cjs');
+        await import(release.stateMachine.href);
+        return release;
+      };
+      await crash(await loaded(0));
+
+      await t.throwsAsync(totalOf(await loaded(5)), refusal);
+      t.is(await totalOf({ ...(await loaded(0)), threads: 1 }), 300);
+    },
+  );
+}
+
+test.serial(
+  'a thread that has imported a module keeps its code when the file changes @slow',
+  async (t) => {
+    const release = { ...deploy(t, directoryOf(t), large), size: 1 };
+    await crash(release);
+    writeFileSync(new URL('fee.mjs', release.stateMachine), 'export const fee = 5;');
+
+    await crash(release);
+
+    await t.throwsAsync(totalOf({ ...release, threads: 1 }), refusal);
+    t.is(await totalOf(release), 600);
+  },
+);
+
+test.serial(
+  'a state machine is unchanged if another that shares a module changes @slow',
+  async (t) => {
+    const { stateMachine: till, ...options } = { ...deploy(t, directoryOf(t), large), size: 1 };
+    const beside = (name: string): URL => {
+      writeFileSync(new URL(name, till), `${readFileSync(till)} // ${name}`);
+      return new URL(name, till);
+    };
+    {
+      const machines = { other: beside('first.mjs'), till };
+      await using cluster = await createCluster({ ...options, threads: 1, machines });
+      await cluster.machine('till').submit(300);
+      await cluster.crash('n1', { restart: false });
+    }
+
+    const machines = { till, other: beside('second.mjs') };
+    await using cluster = await createCluster({ ...options, machines });
+
+    t.is(await cluster.machine('till').query(null), 300);
+  },
+);
