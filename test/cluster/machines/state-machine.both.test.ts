@@ -173,7 +173,7 @@ soak(
 const counter = (name: string): URL =>
   moduleOf(`export function createStateMachine() {
     let sum = 0;
-    return { ${name} version: 1, apply: () => ++sum, query: () => sum, snapshot() {}, restore() {} };
+    return { version: 1, ${name} apply: () => ++sum, query: () => sum, snapshot() {}, restore() {} };
   }`);
 
 soak(
@@ -184,7 +184,9 @@ soak(
     const open = (name: string): Promise<Cluster> =>
       createCluster({ ...ledger, size: 1, dataDir, stateMachine: counter(name) });
     const wrong = 'RAFT_WRONG_MACHINE rejected';
-    for (const name of ['', "name: 'counter 1',"]) {
+    // The counter has no valid snapshot, so changed code has to declare that it replays the log.
+    const named = (name: string): string => `name: '${name}', version: 2, replays: [1],`;
+    for (const name of ['', named('counter 1')]) {
       await using cluster = await open(name);
       await cluster.submit(add);
     }
@@ -193,10 +195,10 @@ soak(
       message: /a 'stateMachine' whose name is 'counter 1', but this cluster has no such/,
     });
     t.is(await failure(createCluster({ size: 1, dataDir })), wrong);
-    t.is(await failure(open("name: 'counter 2',")), wrong);
+    t.is(await failure(open(named('counter 2'))), wrong);
     t.is(await failure(open('')), wrong);
 
-    await using cluster = await open("name: 'counter 1',");
+    await using cluster = await open(named('counter 1'));
     t.is(await cluster.query('sum'), 2);
   },
 );
