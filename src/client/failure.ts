@@ -91,6 +91,11 @@ const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [Err
       'RAFT_OVERLOADED',
       'is holding too many large responses that clients have not read yet. Make fewer concurrent calls.',
     ],
+    behind: [
+      'RAFT_OVERLOADED',
+      'is still working on earlier requests of this client that have timed out. Make fewer calls ' +
+        'per second.',
+    ],
     died: ['RAFT_NODE_DOWN', 'went down before it responded.'],
     full: [
       'RAFT_OVERLOADED',

@@ -70,8 +70,8 @@ export interface PortOptions {
   /**
    * How long clients wait for a response before they resend a call, in milliseconds. A client waits
    * at most a third of the call's timeout. The wait starts again when the leader reports that the
-   * write is still being replicated. Raise this option if the link between the client and the nodes
-   * is slow. An integer > 0. Default: 500.
+   * write is still being replicated, or when the node responds to an earlier request. Raise this
+   * option if a single request takes longer to reach a node and return. An integer > 0. Default: 500.
    */
   readonly resendMs?: number;
 }

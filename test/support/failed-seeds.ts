@@ -34,6 +34,8 @@ export const failedSeeds = {
   'generated cache': [29, 75, 84, 105, 136, 137, 151, 153, 199, 2_475_800_005],
   'generated machine': [],
   'generated processes': [],
+  'open-loop clients': [],
+  'open-loop clients of a shared store': [],
   'generated in other hosts': [],
   'generated on a real etcd': [],
   'lease ids and clocks on etcd': [],

@@ -3,11 +3,12 @@
  * for an earlier call. A client that waits has no backlog when an outage ends, so it cannot show
  * whether the store recovers from one.
  *
- * The clients work on any store, and use the ambient timers, which are virtual under `simulate`.
+ * The clients work on any store. By default they use the ambient timers, which are virtual under
+ * `simulate`.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from '../../src/api/store.js';
 import type { RaftError } from '../../src/base/errors.js';
+import { type Clock, sleep } from '../../src/base/time/clock.js';
 import { openQueue } from '../../src/features/queue/index.js';
 
 /** One call of an open-loop client. */
@@ -82,18 +83,25 @@ function jobsOn(store: Store, prefix: string): Workload {
   return { call, close: () => worker.close() };
 }
 
+const ambientClock: Clock = {
+  nowMs: () => performance.now(),
+  setTimer: (delayMs, callback) => setTimeout(callback, delayMs),
+};
+
 export class OpenLoop {
   readonly calls: TimedCall[] = [];
   /** Returns the time until the next call. Replace it to change the rate. */
   gapMs: () => number;
   readonly #workload: Workload;
+  readonly #clock: Clock;
   readonly #pending = new Set<Promise<unknown>>();
   readonly #running: Promise<void>;
   #isStopped = false;
 
   /** Starts making calls. */
-  constructor(workload: Workload, gapMs: () => number) {
+  constructor(workload: Workload, gapMs: () => number, clock: Clock = ambientClock) {
     this.#workload = workload;
+    this.#clock = clock;
     this.gapMs = gapMs;
     this.#running = this.#run();
   }
@@ -119,14 +127,14 @@ export class OpenLoop {
 
   async #run(): Promise<void> {
     // A late timer does not lower the rate: the calls that were due meanwhile start at once.
-    for (let dueMs = performance.now(); !this.#isStopped;) {
-      for (; dueMs <= performance.now(); dueMs += this.gapMs()) this.#start();
-      await sleep(dueMs - performance.now());
+    for (let dueMs = this.#clock.nowMs(); !this.#isStopped;) {
+      for (; dueMs <= this.#clock.nowMs(); dueMs += this.gapMs()) this.#start();
+      await sleep(this.#clock, Math.max(0, dueMs - this.#clock.nowMs()));
     }
   }
 
   #start(): void {
-    const call: TimedCall = { serial: this.calls.length, startMs: performance.now() };
+    const call: TimedCall = { serial: this.calls.length, startMs: this.#clock.nowMs() };
     this.calls.push(call);
     const pending = this.#workload
       .call(call.serial)
@@ -135,7 +143,7 @@ export class OpenLoop {
         (error) => Object.assign(call, { error }),
       )
       .then(() => {
-        call.endMs = performance.now();
+        call.endMs = this.#clock.nowMs();
         this.#pending.delete(pending);
       });
     this.#pending.add(pending);

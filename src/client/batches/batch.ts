@@ -27,6 +27,7 @@ import type { Outcome } from '../../protocol/outcome.js';
 import type { ResponseReader } from '../../protocol/response.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { NodeId } from '../../raft/index.js';
+import type { Backlog } from './backlog.js';
 import { BatchQueue } from './batch-queue.js';
 import { ClientSession, type InternalCommand } from './client-session.js';
 
@@ -89,10 +90,11 @@ export interface AttemptFailure {
   readonly nodeId: NodeId;
   /**
    * The node's reason for rejecting the attempt, or one of: `silent` (no response arrived), `died`
-   * (the node died), `full` (the ring buffer to the node was full) and `deferred` (the node did not
-   * apply the batch, because it holds too many responses that clients have not confirmed).
+   * (the node died), `full` (the ring buffer to the node was full), `behind` (the node is still
+   * working on attempts that the client has abandoned) and `deferred` (the node did not apply the
+   * batch, because it holds too many responses that clients have not confirmed).
    */
-  readonly reason: RejectionReason | 'silent' | 'died' | 'full' | 'deferred';
+  readonly reason: RejectionReason | 'silent' | 'died' | 'full' | 'behind' | 'deferred';
 }
 
 /** The estimated heap bytes per batch, per plain call, and per call in a batch that has commits. */
@@ -248,14 +250,21 @@ export class BatchDelivery {
    * long as they can, so that `error.settle()` can retrieve it.
    */
   isInDoubt = false;
+  /**
+   * Whether the batch only waits for its deadline: every attempt was rejected, and no further one
+   * will be made. It can never be applied, so later batches don't wait for it.
+   */
+  hasGivenUp = false;
 
   /** False while the batch waits in its outbox. */
   isSent = false;
   /**
-   * The request id of the current attempt. The following fields say which incarnation (run) of
-   * which node it was sent to, and when.
+   * The request id and the number of the current attempt (`transmitter.ts`). The following fields
+   * say which incarnation (run) of which node it was sent to, and when.
    */
   requestId = 0;
+  number = 0;
+  backlog: Backlog | undefined;
   nodeId: NodeId = '';
   actor = 0;
   incarnation = 0;

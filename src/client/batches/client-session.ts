@@ -34,6 +34,7 @@ interface NumberedBatch<Batch> {
     readonly sequence: number;
     readonly firstSerial: number;
     readonly isInDoubt: boolean;
+    readonly hasGivenUp: boolean;
     readonly session: unknown;
     previous: Batch | undefined;
   };
@@ -75,7 +76,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * unknown outcome, which the application may still query with `error.settle()`.
    */
   readonly #numbered = new BatchQueue<Batch>(
-    (batch) => batch.isSettled && !batch.delivery.isInDoubt,
+    (batch) => !needsResponse(batch) && !batch.delivery.isInDoubt,
   );
   #next = 1;
   #last: Batch | undefined;
@@ -207,7 +208,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    */
   lastOpen(upTo: Batch | undefined = this.#last): Batch | undefined {
     let batch = upTo;
-    while (batch && (batch.isSettled || batch.delivery.session !== this)) {
+    while (batch && (!needsResponse(batch) || batch.delivery.session !== this)) {
       batch = batch.delivery.previous;
     }
     return batch;
@@ -223,6 +224,17 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return delivery.previous;
   }
 
+  /** Returns the pending batches that must not overtake `batch`, in call order. */
+  successorsOf({ delivery: { firstSerial } }: Batch): Batch[] {
+    const successors: Batch[] = [];
+    let later = this.lastOpen();
+    while (later && later.delivery.firstSerial > firstSerial) {
+      successors.push(later);
+      later = this.predecessorOf(later);
+    }
+    return successors.reverse();
+  }
+
   /**
    * Returns the value for `BatchStamp.follows`, with which the leader keeps a client's writes in
    * order: the first serial number of the pending predecessor, or `followsNone`. Returns 0, meaning
@@ -233,4 +245,8 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     if (this.name !== '' || batch.codes[0] === op.claim) return 0;
     return this.predecessorOf(batch)?.delivery.firstSerial ?? followsNone;
   }
+}
+
+function needsResponse<Batch>({ isSettled, delivery }: NumberedBatch<Batch>): boolean {
+  return !isSettled && !delivery.hasGivenUp;
 }

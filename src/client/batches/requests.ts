@@ -131,7 +131,8 @@ export class Requests implements RequestLoop {
     const prng = new Prng(this.limits.seed).fork(actor.id);
     this.owner = peer?.owner ?? ownerName(run, actor.id, actor.space.incarnation(actor.id));
     const { routing, owner } = this;
-    this.#sender = new Sender({ actor, routing, clock, prng, owner, bounds });
+    const { resendMs } = this.limits;
+    this.#sender = new Sender({ actor, routing, clock, prng, owner, bounds, resendMs });
     this.#responses = new ResponseHandler(this, this.#sender, codecs[this.limits.codec]);
     this.defaultRoute = this.addRoute(undefined);
     this.#claims = this.#createClaimSender();
@@ -347,6 +348,7 @@ export class Requests implements RequestLoop {
     } else if (isResendDue(batch, { resendMs, sentBytes, nowMs })) {
       this.#silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
+      this.#sender.transmitter.abandon(batch);
       this.retry(batch, 'silent');
     }
   }
@@ -401,6 +403,7 @@ export class Requests implements RequestLoop {
   fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
     if (batch.isSettled) return;
     if (batch.delivery.attempts > 0) this.#wait.giveUp();
+    this.#sender.transmitter.abandon(batch);
     this.retire(batch);
     // Only balsa's own errors have `settle()`, so the response is worth keeping only for those.
     if (outcome === 'unknown' && outcomeClaimedBy(reason) !== undefined)

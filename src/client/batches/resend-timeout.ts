@@ -15,7 +15,8 @@ const attemptsMax = 8;
 
 /**
  * Whether the current attempt of a batch has timed out. The timeout is `resendMs` plus an allowance
- * for the data in transit, but at most a third of the call's own timeout.
+ * for the data in transit, but at most a third of the call's own timeout. It starts again whenever
+ * the node responds to an earlier attempt (`backlog.ts`).
  *
  * `sentBytes` is the size of all batches in flight. Each attempt of a write may produce its own
  * large response, which queues up behind those of earlier attempts, so each attempt waits longer
@@ -25,12 +26,16 @@ export function isResendDue(
   batch: Batch,
   { resendMs, sentBytes, nowMs }: Record<'resendMs' | 'sentBytes' | 'nowMs', number>,
 ): boolean {
-  const { isSent, sentAtMs, earlierIds } = batch.delivery;
+  const { isSent, sentAtMs, earlierIds, backlog, number } = batch.delivery;
   if (!isSent) return false;
   const { largestResponseBytes, partAtMs } = batch.outbox;
   const attempts = Math.min(1 + (earlierIds?.length ?? 0), attemptsMax);
   const resendTimeoutMs = resendMs + (sentBytes + attempts * largestResponseBytes) / bytesPerMs;
-  return (
-    nowMs - Math.max(sentAtMs, partAtMs) >= Math.min(resendTimeoutMs, batch.options.timeoutMs / 3)
-  );
+  const sinceMs = Math.max(sentAtMs, partAtMs, backlog?.progressAtMs(number) ?? sentAtMs);
+  return nowMs - sinceMs >= Math.min(resendTimeoutMs, resendTimeoutMsMax(batch));
+}
+
+/** The longest wait for a response that leaves a batch time for further attempts. */
+export function resendTimeoutMsMax({ options }: Batch): number {
+  return options.timeoutMs / 3;
 }

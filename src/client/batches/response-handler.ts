@@ -54,9 +54,13 @@ export class ResponseHandler {
     this.#codec = codec;
   }
 
-  /** Handles a frame from `nodeId`. The frame is ignored if no batch is waiting for it. */
+  /** Handles a frame from `nodeId`. If no batch is waiting for it, it only counts as progress. */
   receive(nodeId: NodeId, frame: Frame): void {
-    const batch = this.#sender.transmitter.batchOf(frame.correlationId);
+    const { transmitter } = this.#sender;
+    if (frame.kind !== clientFrame.writePending) {
+      transmitter.recordResponse(frame.source, frame.correlationId);
+    }
+    const batch = transmitter.batchOf(frame.correlationId);
     if (batch === undefined) return;
     this.#loop.routing.recordContact(nodeId);
     try {
@@ -170,7 +174,7 @@ export class ResponseHandler {
       this.#loop.fail(batch, noSpace(batch, reason));
       return;
     }
-    if (reason === 'out-of-order') this.#sender.retryPredecessor(batch);
+    if (reason === 'out-of-order') this.#sender.goBack(batch);
     this.#sender.backOff(batch, { hasOther });
     this.#loop.retry(batch, reason);
   }

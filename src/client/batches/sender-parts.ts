@@ -19,6 +19,8 @@ export interface SenderParts {
   readonly routing: Routing;
   readonly clock: Clock;
   readonly bounds: ClientBounds;
+  /** How long an attempt normally waits for its response. */
+  readonly resendMs: number;
   /** Provides the jitter for back-off delays. */
   readonly prng: Prng;
   /** The name under which the nodes record this client's sessions and leases. */

@@ -5,10 +5,10 @@
  *
  * Every batch belongs to a _route_, which leads to the leader or to one specific node and has one
  * _outbox_ for reads and one for writes. A batch waits in its outbox for a back-off to finish, for
- * its session to be registered, for space in the serial number window, for a live node, or for
- * space in the ring buffer or socket that carries requests to that node. Whenever a wait may be
- * over (a response arrives, the thread is woken, or a timer fires), `Requests` calls `pumpAll` to
- * send what it can.
+ * its session to be registered, for space in the serial number window, for a live node, for that
+ * node to catch up (`backlog.ts`), or for space in the ring buffer or socket that leads to it.
+ * Whenever a wait may be over (a response arrives, the thread is woken, or a timer fires),
+ * `Requests` calls `pumpAll` to send what it can.
  *
  * The sender owns the outboxes, and has two components: `SerialAssigner` registers sessions and
  * assigns serial numbers, and `Transmitter` writes each attempt to a node. Only these three change
@@ -94,13 +94,17 @@ export class Sender {
   }
 
   /**
-   * Resends the batch that precedes this one in its session. The leader reported that it has not
-   * received that batch, so it was lost or delayed.
+   * Goes back to the predecessor of a batch that the leader rejected as out of order. The leader has
+   * not received that predecessor, and will reject all later batches too, so they are queued without
+   * waiting for their rejections. Otherwise new batches would be sent behind attempts that are bound
+   * to fail, and a steady client would never get back in order.
    */
-  retryPredecessor(batch: Batch): void {
-    const { session, requestId } = batch.delivery;
-    const before = session?.predecessorOf(batch);
-    if (before && before.delivery.requestId < requestId) this.#queue(before, 'repeats');
+  goBack(batch: Batch): void {
+    const { session, number } = batch.delivery;
+    if (session === undefined) return;
+    const before = session.predecessorOf(batch);
+    if (before && before.delivery.number < number) this.#queue(before, 'repeats');
+    for (const later of session.successorsOf(batch)) this.retry(later, 'out-of-order');
   }
 
   /**
@@ -286,7 +290,8 @@ export class Sender {
   #pumpRepeats({ repeats, fresh }: BatchOutbox, nowMs: number): boolean {
     for (let batch = repeats.peek(); batch; batch = repeats.peek()) {
       if (wantsSerials(batch)) fresh.push(batch);
-      else if (!isTooLate(batch, nowMs) && !this.transmitter.attempt(batch, nowMs)) return false;
+      else if (isTooLate(batch, nowMs)) deliveryOf(batch).hasGivenUp = true;
+      else if (!this.transmitter.attempt(batch, nowMs)) return false;
       repeats.shift();
     }
     return true;
@@ -332,7 +337,7 @@ function clearDoubt({ delivery }: Batch): void {
 /**
  * Whether a write is too close to its deadline for another attempt. If the nodes rejected every
  * attempt so far, the write certainly was not applied. An attempt that is still in flight at the
- * deadline would only make the outcome unknown, so the write waits for its deadline instead.
+ * deadline would only make the outcome unknown, so the write gives up and waits for its deadline.
  */
 function isTooLate({ options, delivery, deadlineMs }: Batch, nowMs: number): boolean {
   const { attempts, doubts } = delivery;

@@ -83,8 +83,9 @@ export class SerialAssigner {
   }
 
   /**
-   * Registers the route's session on behalf of its first write, `waiting`. The registration has the
-   * same deadline as that write.
+   * Registers the route's session on behalf of its first write, `waiting`. The registration gets
+   * that write's whole timeout, not what is left of it: in a backlog the first write is always about
+   * to time out, so no registration would last until its response.
    */
   #register(route: ClientRoute, waiting: Batch, nowMs: number): void {
     const { name } = route.session;
@@ -95,7 +96,7 @@ export class SerialAssigner {
     this.#registrations += 1;
     const options = { ...waiting.options, signal: undefined };
     const command = route.session.registrationFor(this.#parts.owner);
-    const batch = batchOfOne(options, waiting.deadlineMs, command);
+    const batch = batchOfOne(options, nowMs + options.timeoutMs, command);
     batch.registers = route.session;
     route.session.registration = batch;
     this.#reports.push({ kind: 'registering', batch });

@@ -6,18 +6,25 @@
  * ring buffer in shared memory or, from another process, a socket. Each attempt has its own request
  * id, which the node repeats in its response. A resent batch keeps the ids of its earlier attempts,
  * because a late response to any of them settles it too.
+ *
+ * A request id is the low 31 bits of the attempt's _number_, which only increases. Reads have odd
+ * numbers and writes even ones, so that even a response that nobody waits for can be credited to the
+ * right `Backlog`.
  */
 
+import type { ActorId } from '../../actor/space.js';
 import { tooLarge } from '../../api/write-limits.js';
 import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import type { ClientLink } from '../client-actor.js';
+import { Backlog } from './backlog.js';
 import { type Batch, type ClientRoute, emptyBatch, unstamped } from './batch.js';
+import { resendTimeoutMsMax } from './resend-timeout.js';
 import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
 
-const requestIdMax = 0x7fffffff;
+const requestIdMask = 0x7fffffff;
 
 export class Transmitter {
   /** The total size of the batches that have been sent and are not settled. */
@@ -27,7 +34,9 @@ export class Transmitter {
   /** The attempts that may still get a response, by request id. Rejected attempts are removed. */
   readonly #awaited = new Map<number, Batch>();
   readonly #counts = { attempts: 0, blocked: 0 };
-  #lastId = 0;
+  /** The backlogs of the nodes, by `backlogKey`. */
+  readonly #backlogs = new Map<number, Backlog>();
+  #lastNumber = 0;
 
   constructor(parts: SenderParts, reports: SenderReport[]) {
     this.#parts = parts;
@@ -47,6 +56,18 @@ export class Transmitter {
     return this.#awaited.get(requestId);
   }
 
+  /** Records that a node has finished with an attempt, whether or not the attempt is awaited. */
+  recordResponse(node: ActorId, requestId: number): void {
+    const number = this.#lastNumber - ((this.#lastNumber - requestId) & requestIdMask);
+    const backlog = this.#backlogs.get(backlogKey(node, (requestId & 1) === 1));
+    backlog?.recordResponse(number, this.#parts.clock.nowMs());
+  }
+
+  /** Stops waiting for the current attempt of a batch, which the node may still work on. */
+  abandon({ delivery: { isSent, backlog, number, sentAtMs } }: Batch): void {
+    if (isSent) backlog?.abandon(number, sentAtMs);
+  }
+
   /**
    * Sends one attempt of a batch. Returns false if the batch must wait, because no node can accept
    * it now.
@@ -58,11 +79,16 @@ export class Transmitter {
     const destination = routing.actorOf(nodeId);
     const link = actor.link(destination);
     if (link === undefined) return false;
-    const requestId = this.#nextId();
+    const { isRead } = batch.options;
+    const backlog = this.#backlogOf(backlogKey(destination, isRead), link.destinationIncarnation);
+    if (!this.#admits(backlog, batch, nodeId, nowMs)) return false;
+    const requestId = this.#nextId(isRead);
     if (!this.#write(batch, link, requestId)) return this.#handleSendFailure(link, batch, nodeId);
     const delivery = deliveryOf(batch);
     if (delivery.attempts > 0) this.#keepEarlierId(batch);
     delivery.requestId = requestId;
+    delivery.number = this.#lastNumber;
+    delivery.backlog = backlog;
     delivery.nodeId = nodeId;
     delivery.actor = destination;
     delivery.incarnation = link.destinationIncarnation;
@@ -89,7 +115,7 @@ export class Transmitter {
     const nodeId = stamp && session.mayDefer && (pin ?? routing.leaderId);
     if (!stamp || !nodeId || !routing.has(nodeId)) return;
     const link = actor.link(routing.actorOf(nodeId));
-    link?.send('bulk', clientFrame.write, emptyBatch(stamp), this.#nextId());
+    link?.send('bulk', clientFrame.write, emptyBatch(stamp), this.#nextId(false));
   }
 
   /** Ignores any further response to the attempt with this request id. */
@@ -113,6 +139,26 @@ export class Transmitter {
     this.sentBytes -= batch.delivery.sentBytes;
     if (batch.delivery.attempts > 0) batch.outbox.inFlight -= 1;
     if (batch.outbox.inFlight === 0) batch.outbox.largestResponseBytes = 0;
+  }
+
+  #backlogOf(key: number, incarnation: number): Backlog {
+    let backlog = this.#backlogs.get(key);
+    if (backlog?.incarnation !== incarnation) {
+      backlog = new Backlog(incarnation);
+      this.#backlogs.set(key, backlog);
+    }
+    return backlog;
+  }
+
+  /** Whether a node's backlog allows a batch to be sent now, if only as a probe. */
+  #admits(backlog: Backlog, batch: Batch, nodeId: NodeId, nowMs: number): boolean {
+    const { resendMs } = this.#parts;
+    if (!backlog.isCongested(nowMs, resendMs)) return true;
+    const intervalMs = Math.min(resendMs, resendTimeoutMsMax(batch));
+    const isSilent = backlog.isSilent(nowMs, intervalMs);
+    if (isSilent && backlog.takeProbe(nowMs, intervalMs)) return true;
+    batch.outbox.lastFailure = { nodeId, reason: isSilent ? 'silent' : 'behind' };
+    return false;
   }
 
   /** Keeps accepting responses to the current attempt, which a new attempt is about to replace. */
@@ -166,9 +212,16 @@ export class Transmitter {
     return false;
   }
 
-  #nextId(): number {
-    do this.#lastId = this.#lastId >= requestIdMax ? 1 : this.#lastId + 1;
-    while (this.#awaited.has(this.#lastId));
-    return this.#lastId;
+  #nextId(isRead: boolean): number {
+    for (;;) {
+      this.#lastNumber += 1;
+      const id = this.#lastNumber & requestIdMask;
+      if ((id & 1) === (isRead ? 1 : 0) && id !== 0 && !this.#awaited.has(id)) return id;
+    }
   }
+}
+
+/** Reads and writes have separate backlogs, because a read does not wait for earlier writes. */
+function backlogKey(node: ActorId, isRead: boolean): number {
+  return 2 * node + (isRead ? 1 : 0);
 }
