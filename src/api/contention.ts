@@ -234,26 +234,31 @@ export class Contender {
     // takes longer in some processes than in others.
     let unchangedMs = 0;
     let quietMs = quietMsFor(stats, seen, tripMs);
-    while (unchangedMs < quietMs && this.#waitedMs < this.#waitLimitMs) {
-      const [before, beganMs] = [seen, clock.nowMs()];
-      const pauseMs = Math.min(pollTrips * tripMs, quietMs - unchangedMs, this.#waitLimitMs);
-      await sleep(clock, pauseMs, signal && { signal });
-      const polledAtMs = clock.nowMs();
-      seen = await poll();
-      const spentMs = Math.max(pauseMs, clock.nowMs() - beganMs);
-      this.#waitedMs += spentMs;
-      unchangedMs += spentMs;
-      if (seen === before) continue;
-      changes += 1;
-      if (changes >= crowdedChangesMin) stats.level = 'crowded';
-      unchangedMs = clock.nowMs() - polledAtMs;
-      quietMs = quietMsFor(stats, seen, tripMs);
+    try {
+      while (unchangedMs < quietMs && this.#waitedMs < this.#waitLimitMs) {
+        const [before, beganMs] = [seen, clock.nowMs()];
+        const pauseMs = Math.min(pollTrips * tripMs, quietMs - unchangedMs, this.#waitLimitMs);
+        await sleep(clock, pauseMs, signal && { signal });
+        const polledAtMs = clock.nowMs();
+        seen = await poll();
+        const spentMs = Math.max(pauseMs, clock.nowMs() - beganMs);
+        this.#waitedMs += spentMs;
+        unchangedMs += spentMs;
+        if (seen === before) continue;
+        changes += 1;
+        if (changes >= crowdedChangesMin) stats.level = 'crowded';
+        unchangedMs = clock.nowMs() - polledAtMs;
+        quietMs = quietMsFor(stats, seen, tripMs);
+      }
+    } finally {
+      // A pause counts even if the call times out in it. In a backlog, every pause ends that way,
+      // and the client would never find out that it is alone.
+      if (changes < crowdedChangesMin && stats.losses === 0) {
+        stats.level = changes === 0 ? 'alone' : 'unsure';
+      }
+      stats.lastMs = clock.nowMs();
+      stats.resumedAt = seen;
     }
-    if (changes < crowdedChangesMin && stats.losses === 0) {
-      stats.level = changes === 0 ? 'alone' : 'unsure';
-    }
-    stats.lastMs = clock.nowMs();
-    stats.resumedAt = seen;
     return seen !== revision;
   }
 

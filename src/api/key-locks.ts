@@ -62,7 +62,7 @@ interface Waiting {
 }
 
 /** A transaction holds a key at most this long while others wait for it. */
-const holdMsMax = 1_000;
+export const holdMsMax = 1_000;
 
 /** The table of locked keys, shared by all transactions of one client. */
 export class KeyLocks {
@@ -138,6 +138,12 @@ export class KeyLocker {
     byKey.set(key, { key, holder: this, waiting: [], observation: undefined, timer: undefined });
     this.#held.add(key);
     return !this.#inherited?.has(key);
+  }
+
+  /** Whether another transaction is waiting for a key that this one holds. */
+  get hasWaiters(): boolean {
+    const { byKey } = this.#locks;
+    return this.#held.values().some((key) => (byKey.get(key)?.waiting.length ?? 0) > 0);
   }
 
   holds(key: string): boolean {

@@ -34,6 +34,7 @@ import {
 } from './run-engine.js';
 import type { Transaction, TransactionOptions } from './store.js';
 import { rejectSoon } from './store-errors.js';
+import { Handover } from './transaction-handover.js';
 import { missingLocks, newerIn, newerThan, publishWrites } from './transaction-locks.js';
 import { guardsOf, type RangeGuard } from './transaction-range.js';
 import { TransactionRun } from './transaction-run.js';
@@ -107,6 +108,7 @@ class TransactionLoop<T> implements RunOwner {
   readonly #use: IdempotentCall | undefined;
   readonly #code: Code<T, TransactionRun>;
   readonly #contender: Contender;
+  readonly #handover: Handover;
   readonly #progress = new Progress();
   readonly #interruption = new Interruption();
   readonly #deadline: Disposable;
@@ -137,6 +139,7 @@ class TransactionLoop<T> implements RunOwner {
     this.#use = use;
     this.#code = use ? use.around<TransactionRun, T>(code, engine) : code;
     this.#contender = new Contender(engine.contention, call);
+    this.#handover = new Handover(this.locker, this.call);
     this.#deadline = engine.deadlines.add(call, this.#interruption, this.#progress);
   }
 
@@ -234,7 +237,9 @@ class TransactionLoop<T> implements RunOwner {
     this.#run?.work.conclude({ isCommitted: false });
     this.#run?.release();
     this.#deadline[Symbol.dispose]();
-    this.locker.end();
+    const commit = this.#progress.isCommitting ? this.#write : undefined;
+    if (commit) this.#handover.unlockAfter(commit, this.engine.keyLocks.clock);
+    else this.locker.end();
     // A loop of transactions that send no requests must not starve the event loop.
     return !this.#hasResponse && readBudget?.mustWait() ? readBudget.wait() : undefined;
   }
@@ -343,7 +348,7 @@ class TransactionLoop<T> implements RunOwner {
     }
     run.release();
     this.#contender.sent();
-    const request = commit(operations, this.call);
+    const request = commit(operations, writes.size > 0 ? this.#handover.commitCall() : this.call);
     if (writes.size > 0) this.#write = request;
     this.#progress.isCommitting = true;
     return request.then(
