@@ -218,7 +218,8 @@ export interface PlannedProgram {
     | 'locks'
     | 'queue'
     | 'filling'
-    | 'moves';
+    | 'moves'
+    | 'steady';
   /** The maximum number of calls in a burst, keys in a group or a move, or waiters for a lock. */
   readonly count: number;
   readonly valueBytes: number;

@@ -327,4 +327,16 @@ export const clients: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'given-up-write-blocks',
+    title: 'a write that will not be sent again still blocks the later writes of its client',
+    seen: 'balsa 0.8.0',
+    edits: [
+      {
+        file: 'client/batches/client-session.js',
+        find: 'return !isSettled && !delivery.hasGivenUp;',
+        replace: 'return !isSettled;',
+      },
+    ],
+  },
 ];

@@ -66,8 +66,13 @@ export class Program {
     return this.world.time.nowMs();
   }
 
+  /** The virtual time at which the last fault ends. */
+  get untilMs(): number {
+    return this.#context.untilMs;
+  }
+
   get isOver(): boolean {
-    return this.nowMs >= this.#context.untilMs;
+    return this.nowMs >= this.untilMs;
   }
 
   /** Picks a random client thread. Its `store` is replaced when the thread exits and restarts. */

@@ -14,6 +14,7 @@ import { payments } from './payments.js';
 import { polls } from './polls.js';
 import { Program, type ProgramContext } from './program.js';
 import { queue } from './queue.js';
+import { steady } from './steady.js';
 import { sweeps } from './sweeps.js';
 import { table } from './table.js';
 
@@ -28,6 +29,7 @@ const byKind: Readonly<Record<PlannedProgram['kind'], (program: Program) => Prom
   queue,
   filling,
   moves,
+  steady,
 };
 
 export class Programs {

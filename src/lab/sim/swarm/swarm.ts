@@ -23,6 +23,7 @@ import { drawOutcomes } from './outcome-swarm.js';
 import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
 import { drawPrograms, withMoves } from './program-swarm.js';
 import { drawSafeCalls, withPaymentKeys } from './safe-swarm.js';
+import { drawSteadyClient } from './steady-swarm.js';
 import { drawStoreOperations } from './store-swarm.js';
 
 /**
@@ -44,6 +45,9 @@ const safe = { every: 11, remainders: [0, 9] };
 
 /** Among the seeds with self-checking workloads, those with this remainder also move keys. */
 const moving = { every: 7, remainder: 6 };
+
+/** Seeds with these remainders have an open-loop client, and end with a long outage. */
+const openLoop = { every: 55, remainders: [30, 50] };
 
 /**
  * Seeds with these remainders get tiny internal limits. The remainders avoid the seeds that are
@@ -83,6 +87,9 @@ function drawFixedScenario(seed: number): Scenario {
   const prng = new Prng(seed);
   const plain = drawPlainScenario(seed);
   const isSafe = safe.remainders.includes(seed % safe.every);
+  if (openLoop.remainders.includes(seed % openLoop.every)) {
+    return drawSteadyClient(prng.fork('steady client'), plain);
+  }
   if (seed % programsEvery === 0) {
     const drawn = drawPrograms(prng.fork('programs'), plain);
     const scenario = seed % moving.every === moving.remainder ? withMoves(drawn) : drawn;
