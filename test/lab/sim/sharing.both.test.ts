@@ -3,7 +3,10 @@
  * a simulated machine with random faults.
  */
 import test from 'ava';
+import { type WorkloadName, workloads } from '../../support/open-loop.js';
 import { seedsOf } from '../../support/seeds.js';
+import { sized, soak } from '../../support/soak.js';
+import { runSharedOpenLoop } from './sharing/open-loop.js';
 import { runSeeds, runSharingSeed } from './sharing/simulation.js';
 
 test('a shared store stays linearizable and violates no invariant through faults and host failovers @slow', async (t) => {
@@ -27,3 +30,21 @@ test('the same seed produces the same run of a shared store @slow', async (t) =>
 
   t.deepEqual(await runSeeds(task), await runSeeds(task));
 });
+
+// The queue needs the ambient timers, so sharing/peer/open-loop.soak.test.ts tests its workers.
+for (const workload of Object.keys(workloads).filter((name) => name !== 'jobs') as WorkloadName[]) {
+  const register = workload === 'increments' ? sized : soak;
+  register(
+    `an open-loop client recovers from an outage of its host: ${workload} @slow`,
+    async (t) => {
+      t.timeout(3_600_000);
+      for (const seed of seedsOf('open-loop clients of a shared store', { quick: 1, full: 60 })) {
+        const { description, failedAfterMs, violation } = await runSharedOpenLoop(seed, workload);
+
+        t.is(violation, undefined, description);
+        // A process that takes over may need 900 ms to replay the log, and then holds an election.
+        t.true(failedAfterMs < 3_000, `${description}: calls failed for ${failedAfterMs} ms`);
+      }
+    },
+  );
+}
