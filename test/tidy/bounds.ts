@@ -68,7 +68,6 @@ export const fixed = {
     'etcd/plans/move-plan requestBytesMax',
     'features/cache/format/keys plainLengthMax',
     'features/cache/format/space commitBytesMax',
-    'client/batches/transmitter requestIdMax',
     'client/writes/commit-sender commandBytesMax',
     'etcd/protobuf/',
     'protocol/number',

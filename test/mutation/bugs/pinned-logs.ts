@@ -16,6 +16,8 @@ export const longAgainstNew: Scenario = {
     crash(1_995, 3_500, 'n2'),
   ],
   operations: [
+    // Open the session first, so that each of the next writes reaches n1's log.
+    ...writes({ at: 800, count: 1, node: 'n1' }),
     ...writes({ at: 1_010, count: 30, everyMs: 2, node: 'n1' }),
     ...writes({ at: 1_400, count: 3, everyMs: 20, node: 'n2' }),
   ],
