@@ -181,6 +181,28 @@ test.serial('a burst of writes needs hidden keys only for the requests in flight
   t.is(etcd.leases.all.size, 0);
 });
 
+test.serial('the hidden key adds about 100 bytes to a write, and no request', async (t) => {
+  const requestsOf = async (exactlyOnce: boolean) => {
+    const etcd = new DrivenEtcd();
+    const store = await etcd.until(etcd.client().open({ exactlyOnce }));
+    const requests: { method: string; bytes: number }[] = [];
+    const receive = etcd.receive.bind(etcd);
+    etcd.receive = (member, exchange, request, bytes) => {
+      requests.push({ method: exchange.method, bytes });
+      receive(member, exchange, request, bytes);
+    };
+    for (const key of keysOf(2)) await etcd.until(store.set(key, 1));
+    await etcd.until(store.close());
+    return requests;
+  };
+
+  const [on, off] = [await requestsOf(true), await requestsOf(false)];
+
+  t.is(on.map(({ method }) => method).join(' '), 'leaseGrant txn txn leaseRevoke');
+  t.is(off.map(({ method }) => method).join(' '), 'put put');
+  t.is(Math.round((on[2].bytes - off[1].bytes) / 20) * 20, 100, `${on[2].bytes} ${off[1].bytes}`);
+});
+
 test.serial('a store that only reads creates neither a lease nor a revision', async (t) => {
   const etcd = new DrivenEtcd();
   const store = await etcd.until(etcd.client().open());
