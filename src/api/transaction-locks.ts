@@ -17,6 +17,11 @@ import { isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range
 import type { TransactionRun } from './transaction-run.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 
+/** Publishes the values that a run has read so far. */
+export function publishReads(locker: KeyLocker, { reads }: TransactionRun): void {
+  for (const [key, observation] of reads) locker.publish(key, observation);
+}
+
 /**
  * Publishes the run's reads, and releases the key locks for what it only read. Returns the locks
  * that it must still acquire for its writes.

@@ -35,7 +35,13 @@ import {
 import type { Transaction, TransactionOptions } from './store.js';
 import { rejectSoon } from './store-errors.js';
 import { Handover } from './transaction-handover.js';
-import { missingLocks, newerIn, newerThan, publishWrites } from './transaction-locks.js';
+import {
+  missingLocks,
+  newerIn,
+  newerThan,
+  publishReads,
+  publishWrites,
+} from './transaction-locks.js';
 import { guardsOf, type RangeGuard } from './transaction-range.js';
 import { TransactionRun } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
@@ -232,6 +238,9 @@ class TransactionLoop<T> implements RunOwner {
   #end(): Promise<void> | undefined {
     const { outside, readBudget } = this.engine;
     if (this.#runner) outside.nesting.abandon(this.#runner);
+    // If the callback was interrupted, the next transaction continues from its reads. In a backlog,
+    // none of them has enough time left to read all of its keys from the store.
+    if (this.#runner && this.#run) publishReads(this.locker, this.#run);
     this.#runner = undefined;
     this.#run?.end();
     this.#run?.work.conclude({ isCommitted: false });

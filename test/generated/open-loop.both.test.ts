@@ -102,3 +102,29 @@ for (const end of ['timeout', 'abort signal']) {
     },
   );
 }
+
+test.serial(
+  'transactions that read several keys recover although their head has no time for all reads @slow',
+  async (t) => {
+    const options = { seed: 1, faults: 'none', requestTimeoutMs: 1_000, checkRepeat: false };
+    await simulate({ ...options, shrink: false }, async ({ cluster, run }) => {
+      const keys = ['a', 'b', 'c', 'd'];
+      async function addOne(tx) {
+        for (const key of keys) tx.set(key, ((await tx.get(key)) ?? 0) + 1);
+      }
+      // A read or a commit takes 10 ms. The calls leave time for two of them each.
+      cluster.link({ delayMs: 5 });
+      const start = (store) => new OpenLoop({ call: () => store.transaction(addOne) }, () => 25);
+      const loop = await run('web', start);
+      const down = await cluster.crash('majority', { restart: false });
+      await sleep(2_000);
+      await cluster.restart(down);
+      const healedMs = performance.now();
+      await sleep(3_000);
+      await run('web', () => loop.stop());
+
+      t.true(loop.lastTroubleMs() < healedMs + 1_500, `${loop.lastTroubleMs() - healedMs} ms`);
+      t.is(new Set(await cluster.getMany(keys)).size, 1);
+    });
+  },
+);
