@@ -67,6 +67,16 @@ soak("the nodes' threads stay in the permission model if the file cannot be read
   t.is(await runProgram('one-write', withMachine(cwd, 'sandboxed.js'), launch), 'false,');
 });
 
+soak("the nodes' threads ignore the file's options if NODE_OPTIONS replaced them", async (t) => {
+  const cwd = emptyProject(t, files);
+  const ignored = { import: 'tsx', 'allow-child-process': true, deprecation: false };
+  writeFileSync(join(cwd, 'node.config.json'), JSON.stringify({ nodeOptions: ignored }));
+  const env = { NODE_OPTIONS: '--permission --allow-fs-read=* --allow-worker' };
+  const launch = { flags: ['--config-file'], cwd, env };
+
+  t.is(await runProgram('one-write', withMachine(cwd, 'sandboxed.js'), launch), 'false,');
+});
+
 test('the last file counts, with the configuration for this version of Node.js', (t) => {
   const config = { nodeOptions: { import: ['a', 'b'], warnings: false }, permission: {} };
   const configs = [

@@ -24,8 +24,9 @@ interface Config {
 export const configFileFlag: RegExp = /^--(?:experimental-)?config-file=(.+)$/s;
 
 /**
- * Returns the options in the configuration file as command-line flags. Returns none if `execArgv`
- * names no file, or if the file cannot be read again, for example because it was a pipe.
+ * Returns the options that Node.js took from the configuration file, as command-line flags. Returns
+ * none if `execArgv` names no file, or if the file cannot be read again, for example because it was
+ * a pipe.
  */
 export function configFileFlags(execArgv: readonly string[]): string[] {
   const path = execArgv.flatMap((word) => configFileFlag.exec(word)?.[1] ?? []).at(-1);
@@ -42,10 +43,24 @@ function flagsOf({ nodeOptions, permission, configs }: Config): string[] {
   const major = Number.parseInt(process.versions.node, 10);
   const versioned = configs?.find(({ nodeVersion }) => nodeVersion === major);
   if (versioned !== undefined) return flagsOf(versioned.config);
+  const applied = startedWithNodeOptions() ? undefined : nodeOptions;
   // The `permission` namespace implies `--permission`, unless the file turns that off.
-  const options = { ...(permission && { permission: true }), ...nodeOptions, ...permission };
+  const options = { ...(permission && { permission: true }), ...applied, ...permission };
   return Object.entries(options).flatMap(([name, value]) => {
     if (typeof value === 'boolean') return value ? `--${name}` : `--no-${name}`;
     return [value].flat().map((one) => `--${name}=${one}`);
   });
+}
+
+/**
+ * Whether `NODE_OPTIONS` was set when the process started, even to an empty string. Node.js then
+ * ignores the file's `nodeOptions`. An `--env-file` or the application may have set the variable
+ * later, and only Linux shows the original environment.
+ */
+function startedWithNodeOptions(): boolean {
+  try {
+    return `\0${readFileSync('/proc/self/environ', 'latin1')}`.includes('\0NODE_OPTIONS=');
+  } catch {
+    return process.env['NODE_OPTIONS'] !== undefined;
+  }
 }

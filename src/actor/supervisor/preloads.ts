@@ -88,12 +88,7 @@ export class Preloads {
   readonly #others: string[] = [];
 
   static ofThisThread(): Preloads {
-    // Node.js ignores the file's `nodeOptions` if `NODE_OPTIONS` was set when the process started.
-    // That cannot be determined later, so they always count, but only real permissions are applied.
-    const isMoot = (flag: string): boolean =>
-      process.permission === undefined && /^--(permission|allow-)/.test(flag);
-    const configured = configuredFlags.filter((flag) => !isMoot(flag));
-    return new Preloads(process.execArgv, process.env['NODE_OPTIONS'] ?? '', configured);
+    return new Preloads(process.execArgv, process.env['NODE_OPTIONS'] ?? '', configuredFlags);
   }
 
   constructor(execArgv: readonly string[], nodeOptions: string, configured: string[] = []) {
