@@ -35,7 +35,7 @@ async function throughBarrier(t: ExecutionContext, count: number, finish: (at: n
 const page = new Uint8Array(2 ** 20);
 
 test.serial(
-  'large responses beyond the limit are discarded, and small ones kept @slow',
+  'if the requester does not read, large responses beyond the limit are discarded, and small ones kept @slow',
   async (t) => {
     const outcomes = await throughBarrier(t, 202, (at) => {
       if (at === 200) throw new Error('x'.repeat(1_000));
@@ -53,3 +53,24 @@ test.serial('thousands of handlers with small responses can wait for each other'
 
   t.deepEqual([...new Set(outcomes)], ['answered']);
 });
+
+test.serial(
+  'a requester that keeps reading loses no response beyond the limit @slow',
+  async (t) => {
+    const supervisor = new Supervisor();
+    t.teardown(() => supervisor[Symbol.asyncDispose]());
+    const pages = new URL('./fixtures/pages.js', import.meta.url);
+    const { ref } = await supervisor.start({ id: 'a', worker: pages });
+    const count = 200;
+    const sleeper = new Int32Array(new SharedArrayBuffer(4));
+    let read = 0;
+    async function ask(): Promise<number> {
+      const { length } = await supervisor.ask(ref, { kind: 'get', count }, { timeoutMs: hangMs });
+      // Start slowly, so that the actor reaches the limit.
+      if (++read <= 40) Atomics.wait(sleeper, 0, 0, 30);
+      return length;
+    }
+
+    t.deepEqual(await Promise.all(Array.from({ length: count }, ask)), Array(count).fill(2 ** 20));
+  },
+);

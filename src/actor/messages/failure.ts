@@ -78,7 +78,8 @@ const problems: Record<Problem, readonly [ErrorCode, FailedOutcome, string]> = {
     'RAFT_OVERLOADED',
     'unknown',
     'The handler of {actor} has run, but its response was discarded because too many earlier ' +
-      'responses are waiting to be read. Keep fewer requests with large responses in flight.',
+      'responses are waiting, and this thread did not read them for a second. Do not block the ' +
+      'thread, or keep fewer requests with large responses in flight.',
   ],
   'answer-too-large': [
     'RAFT_VALUE_TOO_LARGE',

@@ -9,9 +9,11 @@
  * 1. The actor's `Messenger` rejects new requests before their handlers run. Simply not reading
  *    requests is not an option: responses arrive in the same ring buffer, so two actors that ask
  *    each other would deadlock.
- * 2. If a handler that was already running responds, its response is replaced by a short failure.
- *    Its size was unknown when it started. Reserving the largest possible size instead would allow
- *    only a few dozen running handlers, and deadlock handlers that wait for each other.
+ * 2. If a handler that was already running responds, the thread blocks until the requester has made
+ *    room, because nothing else stops the other running handlers from producing their responses. If
+ *    the requester has stopped reading, the response is replaced by a short failure. Reserving the
+ *    largest possible size for each handler instead would allow only a few dozen of them to run,
+ *    and deadlock handlers that wait for each other.
  */
 import { deserialize, serialize } from 'node:v8';
 import { messageKinds } from '../mailbox/envelope.js';
@@ -37,6 +39,8 @@ interface Queue {
   readonly responses: Response[];
   bytes: number;
   refusals: number;
+  /** How long the thread has blocked for this queue since a response last left it. */
+  blockedMs: number;
 }
 
 /** How many bytes of responses may wait for one requester before its requests are rejected. */
@@ -45,6 +49,9 @@ const backlogBytesMax = 128 * 2 ** 20;
 const overheadBytes = 256;
 /** A response of up to this size is kept even in a full queue, because replacing it saves little. */
 const smallBytesMax = 256;
+/** A requester has stopped reading if it makes no room while the thread blocks for this long. */
+const blockedMsMax = 1_000;
+const pollMs = 1;
 
 /** The maximum number of pending requests per actor. */
 export const asksMax = 65_536;
@@ -114,6 +121,7 @@ export class Outbox {
     for (const { body } of responses.splice(0, left < 0 ? responses.length : left)) {
       queue.bytes -= body.length + overheadBytes;
       if (body === refusal) queue.refusals -= 1;
+      queue.blockedMs = 0;
       this.waiting -= 1;
     }
     if (left < 0) this.#queues.delete(peer);
@@ -121,18 +129,28 @@ export class Outbox {
 
   #post(response: Response): void {
     const { to, body } = response;
-    const isLarge = body.length > smallBytesMax;
-    // Many handlers can finish between two turns, so use the space that the requester has freed.
-    if (isLarge && this.#queues.has(to.peer)) this.#flushTo(to.peer);
-    const overflows = isLarge && this.isBacklogged(to.peer);
-    this.#enqueue(overflows ? { to, kind: messageKinds.failure, body: overflow } : response);
+    const fits = body.length <= smallBytesMax || this.#waitForRoom(to.peer);
+    this.#enqueue(fits ? response : { to, kind: messageKinds.failure, body: overflow });
+  }
+
+  /** Blocks until a requester's queue is not full. Returns false if it has stopped reading. */
+  #waitForRoom(peer: ActorId): boolean {
+    for (;;) {
+      this.#flushTo(peer);
+      const queue = this.#queues.get(peer);
+      if (queue === undefined || !this.isBacklogged(peer)) return true;
+      if (queue.blockedMs >= blockedMsMax) return false;
+      // Count pauses instead of reading a clock, which would advance while the process is frozen.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pollMs);
+      queue.blockedMs += pollMs;
+    }
   }
 
   /** Sends a response, or queues it if it does not fit or earlier ones are waiting. */
   #enqueue(response: Response): void {
     const { peer } = response.to;
     if (!this.#queues.has(peer) && this.#send(response)) return;
-    const queue = this.#queues.get(peer) ?? { responses: [], bytes: 0, refusals: 0 };
+    const queue = this.#queues.get(peer) ?? { responses: [], bytes: 0, refusals: 0, blockedMs: 0 };
     this.#queues.set(peer, queue);
     queue.responses.push(response);
     queue.bytes += response.body.length + overheadBytes;
