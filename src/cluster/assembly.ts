@@ -49,7 +49,7 @@ import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
 import { bulkBytesOf } from './inflight-window.js';
 import { handleLostClaim } from './lost-claim.js';
-import { probeMachines } from './machine-probe.js';
+import { probeMachines } from './machine-inputs.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { NodeFailures } from './node-failures.js';
@@ -235,7 +235,10 @@ export class Assembly implements AsyncDisposable {
     const inheritance = await inheritanceOf(this.options);
     const worker = nodeScriptUrlOf(this.options);
     const machineInputs = await probeMachines(this.options, inheritance);
-    this.#shared = { ...this.#createSharedParts(worker, inheritance), machineInputs };
+    const shared = this.#createSharedParts(worker, inheritance);
+    const probed = { ...shared, machineInputs };
+    // A thread that starts later may find other files, so it needs a probe of its own.
+    this.#shared = this.options.threads === 0 ? probed : shared;
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
@@ -246,7 +249,11 @@ export class Assembly implements AsyncDisposable {
     const isNeeded = this.#gateway?.isNeededAtStartup;
     const starting = startNodes(this.options, worker, () => [
       // Start the nodes before the gateway, because they take longer.
-      ...nodes.map((node) => this.supervisor[autostart ? 'start' : 'prepare'](this.specOf(node))),
+      ...nodes.map((node) =>
+        autostart
+          ? this.supervisor.start(specOf(node, probed, this.options))
+          : this.supervisor.prepare(this.specOf(node)),
+      ),
       isNeeded && listen(),
     ]);
     await Promise.all([...connecting, ...starting]);

@@ -102,7 +102,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     isFirst: startsEmpty(options) && node.id === members.list.initialMembers[0],
     machines: options.machines,
     machineInputs: shared.machineInputs,
-    isOnOwnThread: options.threads > 0,
+    ...(options.threads > 0 && { ownThread: { startTimeoutMs: options.startTimeoutMs } }),
     memory: node.storeMemory,
     ...gateway?.startupDataFor(node),
     run: newClusterId,

@@ -20,7 +20,7 @@ import { MachineHost } from '../../state-machine/machine-host.js';
 import { assertSyncAllowed } from '../../storage/directory/directory-lock.js';
 import { checkMachines, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { probeMachines } from '../machine-probe.js';
+import { probeMachines } from '../machine-inputs.js';
 import { inheritanceOf } from '../node-preloads.js';
 import type { ResolvedOptions } from '../options.js';
 

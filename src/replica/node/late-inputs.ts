@@ -1,6 +1,6 @@
 /**
- * Observes the _late inputs_ of a custom state machine: the modules, files and environment
- * variables that its methods use only when they run, and that loading it therefore does not reveal.
+ * Observes the _late inputs_ of a custom state machine: the modules, files, environment variables
+ * and arguments that its methods use only when they run, and that loading it therefore does not reveal.
  *
  * The methods are synchronous, so they can load a module only with `require`, which reports to a
  * diagnostics channel, and read a file only with `readFileSync`, which is wrapped.
@@ -24,6 +24,7 @@ export class LateInputs {
   /** The observer whose state machine is running. */
   static #current: LateInputs | undefined;
   static #isInstalled = false;
+  static #isExported = false;
   static #env:
     | { readonly real: NodeJS.ProcessEnv; readonly watched: NodeJS.ProcessEnv }
     | undefined;
@@ -37,16 +38,26 @@ export class LateInputs {
   #graph: ModuleGraph | undefined;
   #requireDepth = 0;
   #variables = 0;
+  #isInSnapshot = false;
+  #argv: { readonly real: string[]; readonly watched: string[] } | undefined;
 
   /**
    * On the application's thread, `process.env` is replaced only during the state machine's calls. On
    * a node's own thread it stays replaced, which also covers a module that keeps a reference to it.
    */
-  constructor(url: string, { isOwnThread }: { readonly isOwnThread: boolean }) {
+  constructor(
+    url: string,
+    { isOwnThread, importsFs }: { readonly isOwnThread: boolean; readonly importsFs: boolean },
+  ) {
     this.#modules = modulesByUrl.getOrInsertComputed(url, () => new Map());
     this.files = new Map(this.#modules);
     if (isOwnThread) process.env = LateInputs.#watched(process.env);
     if (!LateInputs.#isInstalled) LateInputs.#install();
+    // This lets `import { readFileSync }` see the wrapper. It is avoided where possible, because it
+    // also publishes any mock of a built-in module, such as fake timers, beyond that mock's end.
+    if (LateInputs.#isExported || !(isOwnThread || importsFs)) return;
+    LateInputs.#isExported = true;
+    process.getBuiltinModule('node:module').syncBuiltinESMExports?.();
   }
 
   /** Returns a checksum of the variables that `apply` has read since the last call, or 0. */
@@ -64,20 +75,22 @@ export class LateInputs {
       ...({ name, version, replays } as Partial<Machine>),
       apply: (command, index, context) => this.#run(() => machine.apply(command, index, context)),
       query: (query) => this.#ignoringVariables(() => machine.query(query)),
-      snapshot: () => this.#ignoringVariables(() => machine.snapshot()),
+      snapshot: () => this.#ignoringFiles(() => machine.snapshot()),
       restore: (bytes, from) => this.#ignoringVariables(() => machine.restore(bytes, from)),
     };
   }
 
   #run<Result>(call: () => Result): Result {
-    const { env } = process;
+    const { env, argv } = process;
     process.env = LateInputs.#watched(env);
+    process.argv = this.#watchedArguments(argv);
     LateInputs.#current = this;
     try {
       return call();
     } finally {
       LateInputs.#current = undefined;
       process.env = env;
+      process.argv = argv;
     }
   }
 
@@ -89,6 +102,27 @@ export class LateInputs {
     } finally {
       this.#variables = before;
     }
+  }
+
+  /** A file that `snapshot` reads is a copy of the state, such as a database's temporary export. */
+  #ignoringFiles<Result>(call: () => Result): Result {
+    this.#isInSnapshot = true;
+    try {
+      return this.#ignoringVariables(call);
+    } finally {
+      this.#isInSnapshot = false;
+    }
+  }
+
+  #watchedArguments(real: string[]): string[] {
+    if (this.#argv?.real === real) return this.#argv.watched;
+    const get = (_: string[], name: string | symbol): unknown => {
+      // The first two arguments are paths.
+      this.#variables = crc32(JSON.stringify(real.slice(2)), this.#variables);
+      return Reflect.get(real, name);
+    };
+    this.#argv = { real, watched: new Proxy(real, { get }) };
+    return this.#argv.watched;
   }
 
   #beginRequire({ id, parentFilename }: RequireEvent): void {
@@ -115,7 +149,7 @@ export class LateInputs {
   #noteFile(file: unknown): void {
     const path =
       typeof file === 'string' ? resolve(file) : file instanceof URL && pathOf(file.href);
-    if (!path || this.#requireDepth > 0 || this.files.has(path)) return;
+    if (!path || this.#isInSnapshot || this.#requireDepth > 0 || this.files.has(path)) return;
     const stats = tryOrUndefined(() => fs.statSync(path));
     // Devices and the files in /proc, which have no size, differ on every read.
     if (stats === undefined || stats.size > 0) this.files.set(path, checksumOfFile(path));
@@ -156,6 +190,5 @@ export class LateInputs {
       },
     });
     Reflect.set(fs, 'readFileSync', read);
-    process.getBuiltinModule('node:module').syncBuiltinESMExports?.();
   }
 }

@@ -13,19 +13,8 @@ import { tryOrUndefined } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { LateInputs } from './late-inputs.js';
+import type { MachineInputs } from './machine-probe.js';
 import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.js';
-
-/** What a state machine depends on once it has been created. Structured-cloneable. */
-export interface MachineInputs {
-  /** The paths of its modules. Its own comes first. */
-  readonly modules: readonly string[];
-  /** The paths of the other files that they read. */
-  readonly files: readonly string[];
-  /** The variables that it reads, as `env:NAME`, `global:NAME`, `data:KEY` or `process:argv`. */
-  readonly variables: readonly string[];
-  /** The result of `codeOf`, if the files may have changed since this thread imported them. */
-  readonly code?: number;
-}
 
 /** A state machine, and its identity before any late input. */
 export interface IdentifiedMachine {
@@ -40,24 +29,31 @@ export interface IdentifiedMachine {
 const imported = new Map<string, { code: number; isPartial: boolean; configuration?: number }>();
 
 /**
- * Creates the state machine with the factory that `load` imports. Without `inputs`, its modules are
- * observed on this thread, where those that are already loaded hide their own imports.
+ * Creates the state machine with the factory that `load` imports. If `inputs` are missing or
+ * partial, its modules are also observed on this thread, where those that are already loaded hide
+ * their own imports.
  */
 export async function identifyMachine(
   url: string,
   { inputs, isOwnThread }: { inputs: MachineInputs | undefined; isOwnThread: boolean },
   load: () => Promise<() => Machine>,
 ): Promise<IdentifiedMachine> {
-  const late = new LateInputs(url, { isOwnThread });
-  using graph = inputs === undefined ? new ModuleGraph() : undefined;
+  const { builtins = ['node:fs'], isPartial = true } = inputs ?? {};
+  const late = new LateInputs(url, { isOwnThread, importsFs: builtins.includes('node:fs') });
+  using graph = isPartial ? new ModuleGraph() : undefined;
   const create = await load();
   const first = imported.getOrInsertComputed(url, () => {
-    const found = inputs ?? { modules: graph?.filesFrom([pathOf(url)]) ?? [], files: [] };
-    return { code: inputs?.code ?? codeOf(url, found), isPartial: inputs === undefined };
+    const { modules: probed = [pathOf(url)], files = [], code } = inputs ?? {};
+    const modules = graph?.filesFrom(probed) ?? probed;
+    const known = modules.length === probed.length ? code : undefined;
+    return { code: known ?? codeOf(url, { modules, files }), isPartial };
   });
   const machine = late.watch(create);
   // The top level of the module saw the first values, and the factory has seen the current ones.
-  const current = crc32((inputs?.variables ?? []).map((name) => name + currentValue(name)).join());
+  const unobserved = isOwnThread ? [] : unobservedVariables(builtins);
+  const variables = new Set([...(inputs?.variables ?? []), ...unobserved]);
+  const parts = Array.from(variables, (name) => name + currentValue(name));
+  const current = crc32(parts.sort().join());
   first.configuration ??= current;
   const configuration =
     current === first.configuration ? current : crc32(String(current), first.configuration);
@@ -77,6 +73,22 @@ export function codeOf(
   ];
   const own = protocol === 'data:' ? url : `${search}${hash} ${checksumOfFile(entry)}`;
   return crc32([own, ...parts.sort()].join('\n'));
+}
+
+/**
+ * Lists the variables that `apply` can read unobserved on the application's thread, and that
+ * therefore count as read: the global variables with plain data, and what `node:process` exports.
+ */
+function unobservedVariables(builtins: readonly string[]): string[] {
+  const isData = (value: unknown): boolean =>
+    typeof value === 'object' && value !== null
+      ? Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype
+      : value !== undefined && typeof value !== 'function';
+  const globals = Object.keys(globalThis)
+    .filter((name) => isData(Object.getOwnPropertyDescriptor(globalThis, name)?.value))
+    .map((name) => `global:${name}`);
+  if (!builtins.includes('node:process')) return globals;
+  return [...globals, 'process:argv', ...Object.keys(process.env).map((name) => `env:${name}`)];
 }
 
 function currentValue(variable: string): string | undefined {

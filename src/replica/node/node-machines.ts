@@ -8,6 +8,7 @@ import type { MachineIdentity } from '../../state-machine/replay-check.js';
 import { InputsFile } from './inputs-file.js';
 import { type IdentifiedMachine, identifyMachine } from './machine-identity.js';
 import { loadMachine, loadMachineFactory } from './machine-module.js';
+import { type MachineInputs, probeMachine } from './machine-probe.js';
 import type { NodeRecord } from './node-record.js';
 import type { ReceiptFile } from './receipt-file.js';
 
@@ -15,15 +16,36 @@ import type { ReceiptFile } from './receipt-file.js';
 export type Machines = ReadonlyMap<string, { readonly machine: Machine } | IdentifiedMachine>;
 
 /** Rejects with `RAFT_MACHINE_FAILED`. */
-export async function loadMachines(record: NodeRecord): Promise<Machines> {
-  const { machines, machineInputs, storage, isOnOwnThread: isOwnThread = false } = record;
+export async function loadMachines(record: NodeRecord, incarnation: number): Promise<Machines> {
+  const { machines, storage, ownThread } = record;
   const isIdentified = storage.kind === 'file' && storage.receipts !== undefined;
   const loading = Object.entries(machines).map(async ([slot, url]) => {
     if (!isIdentified) return [slot, { machine: await loadMachine(url) }] as const;
-    const found = { inputs: machineInputs?.[url], isOwnThread };
+    const inputs = await inputsOf(url, record, incarnation);
+    const found = { inputs, isOwnThread: ownThread !== undefined };
     return [slot, await identifyMachine(url, found, () => loadMachineFactory(url))] as const;
   });
   return new Map(await Promise.all(loading));
+}
+
+/** What the state machine depends on as this thread has imported it, or is about to. */
+const inputsByUrl = new Map<string, Promise<MachineInputs | undefined>>();
+
+/** A deployment may have replaced the files since the cluster opened, so a later thread looks again. */
+async function inputsOf(
+  url: string,
+  { machineInputs, ownThread }: NodeRecord,
+  incarnation: number,
+): Promise<MachineInputs | undefined> {
+  if (ownThread === undefined) return machineInputs?.[url];
+  const isAtOpen = machineInputs !== undefined && incarnation === 1;
+  // By default, a thread inherits the preloads of this one.
+  const trial = { inheritance: {}, timeoutMs: ownThread.startTimeoutMs };
+  const inputs = await inputsByUrl.getOrInsertComputed(url, async () =>
+    isAtOpen ? machineInputs[url] : probeMachine(url, trial),
+  );
+  if (inputs === undefined) inputsByUrl.delete(url);
+  return inputs;
 }
 
 export function receiptStoreOf(

@@ -10,7 +10,7 @@
 
 import type { ReplicaRecord } from '../boot.js';
 import type { InputLogDestination } from '../input-log/logged-boot.js';
-import type { MachineInputs } from './machine-identity.js';
+import type { MachineInputs } from './machine-probe.js';
 import type { StorageRecord } from './node-storage.js';
 
 /** The options of the replica and of its storage, plus what the node needs to run on a thread. */
@@ -41,10 +41,13 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
    * is registered).
    */
   readonly machines: Readonly<Record<string, string>>;
-  /** What each of those modules depends on, by URL, where that is known. */
+  /**
+   * What each of those modules depended on when the cluster opened, by URL, where that is known.
+   * Absent if the node's thread starts later.
+   */
   readonly machineInputs?: Readonly<Record<string, MachineInputs | undefined>> | undefined;
-  /** Whether the node's thread runs nothing but nodes. Default: it is the application's thread. */
-  readonly isOnOwnThread?: boolean;
+  /** Present if the node's thread runs nothing but nodes, and absent on the application's thread. */
+  readonly ownThread?: { readonly startTimeoutMs: number };
   /**
    * The shared memory that holds this node's copy of the store's keys and values. Clients in other
    * threads can read it directly.

@@ -62,7 +62,7 @@ export async function startNode(context: ActorContext<NodeRecord>): Promise<Beha
   const { storage, isShared } = context.data;
   if (isShared && storage.kind === 'file') await readAhead(storage.options.directory);
   if (Object.keys(context.data.machines).length === 0) return openNode(context, new Map());
-  return loadMachines(context.data).then(
+  return loadMachines(context.data, context.incarnation).then(
     (machines) => openNode(context, machines),
     (error: unknown) => new FailedNode(context, packFailure(error)),
   );

@@ -2,12 +2,15 @@
  * Tests which changes count as changed code. The state machine is large and returns no results, so
  * after a crash it opens if and only if its identity is the same. Each release is in another folder.
  */
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
 import { crash, deploy, large, type Release, refusal, totalOf } from './fixtures/till.js';
 
 interface Dependency {
@@ -154,3 +157,148 @@ test.serial(
     t.is(await cluster.machine('till').query(null), 300);
   },
 );
+
+test.serial(
+  'with the worker option, the code includes the files that it reads @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const worker = new URL('../../../workers/replica-bundle.js', import.meta.url);
+    const uses = dependencies['a file with a computed name'] as Dependency;
+    const withFee = (cents: number) => ({
+      ...releaseOf(t, dataDir, uses, cents),
+      threads: 1,
+      worker,
+    });
+    await crash(withFee(0));
+
+    await t.throwsAsync(totalOf(withFee(5)), refusal);
+    t.is(await totalOf(withFee(0)), 300);
+  },
+);
+
+test.serial(
+  "the code includes the imports of a module that only the application's thread can run @slow",
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const uses: Dependency = {
+      // A worker thread cannot change its directory.
+      imported: "export * from './cents.mjs'; process.chdir('.');",
+      filesOf: (cents) => ({ 'cents.mjs': `export const fee = ${cents};` }),
+    };
+    const totals = [0, 5, 0].map((cents, step) =>
+      outputOf(
+        releaseOf(t, dataDir, uses, cents),
+        `await import(options.stateMachine);
+        const cluster = await createCluster(options).catch(({ code }) => end(code));
+        if (${step} === 0) await cluster.submit(300);
+        end(await cluster.query(null));`,
+      ),
+    );
+
+    t.deepEqual(totals, ['300', refusal.code, '300']);
+  },
+);
+
+test.serial(
+  'a node that restarts after a deployment has the identity of the new code @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const link = join(directoryOf(t), 'current');
+    const activate = (cents: number): Release => {
+      const release = releaseOf(t, dataDir, dependencies['a JSON module'] as Dependency, cents);
+      rmSync(link, { force: true });
+      symlinkSync(fileURLToPath(new URL('.', release.stateMachine)), link, 'junction');
+      return {
+        ...release,
+        stateMachine: pathToFileURL(join(link, 'till.mjs')),
+        threads: undefined,
+      };
+    };
+    {
+      await using cluster = await createCluster(activate(0));
+      activate(5);
+      await cluster.crash('n1', { restart: false });
+      await cluster.restart('n1');
+      await cluster.submit(300);
+      await cluster.crash('n1', { restart: false });
+    }
+
+    await t.throwsAsync(totalOf(activate(0)), refusal);
+    t.is(await totalOf(activate(5)), 295);
+  },
+);
+
+test.serial('a temporary file that snapshot() reads is not part of the code @slow', async (t) => {
+  const path = JSON.stringify(join(directoryOf(t), 'export'));
+  const members = `snapshot() {
+    const fs = process.getBuiltinModule('node:fs');
+    fs.writeFileSync(${path}, total + ' ' + ${large.padding});
+    try { return fs.readFileSync(${path}); } finally { fs.rmSync(${path}); }
+  }`;
+  const release = { ...deploy(t, directoryOf(t), { ...large, members }), size: 1 };
+  await crash(release);
+
+  t.is(await totalOf(release), 300);
+});
+
+const variables: Record<string, { readonly imported: string; readonly change: string }> = {
+  'a global variable': {
+    imported: 'export const fee = { valueOf: () => globalThis.till.fee };',
+    change: 'globalThis.till = { fee };',
+  },
+  'an argument': {
+    imported: 'export const fee = { valueOf: () => Number(process.argv[2]) };',
+    change: 'process.argv[2] = String(fee);',
+  },
+  'a variable of an imported env': {
+    imported: `import { env } from 'node:process';
+      export const fee = { valueOf: () => Number(env.TILL_FEE) };`,
+    change: 'process.env.TILL_FEE = fee;',
+  },
+};
+for (const [title, { imported, change }] of Object.entries(variables)) {
+  test.serial(`the configuration includes ${title} that only apply() reads @slow`, (t) => {
+    const release = { ...deploy(t, directoryOf(t), { imported }), size: 1 };
+    const totals = [0, 5, 0].map((cents, step) =>
+      outputOf(
+        release,
+        `const fee = ${cents}; ${change}
+        const cluster = await createCluster(options).catch(({ code }) => end(code));
+        if (${step} === 0) await cluster.submit(300);
+        end(await cluster.query(null));`,
+      ),
+    );
+
+    t.deepEqual(totals, ['300', refusal.code, '300']);
+  });
+}
+
+test.serial('fake timers that are active while a store opens can be removed again @slow', (t) => {
+  const output = outputOf(
+    { ...deploy(t, directoryOf(t), {}), size: 1 },
+    `import { mock } from 'node:test';
+    import { setTimeout } from 'node:timers/promises';
+    const real = setTimeout;
+    mock.timers.enable({ apis: ['setTimeout'] });
+    await createCluster(options);
+    mock.timers.reset();
+    end(setTimeout === real);`,
+  );
+
+  t.is(output, 'true');
+});
+
+/** Runs a program in a new process. Its `end` prints a value and exits without closing anything. */
+function outputOf(release: Release, program: string): string {
+  const script = `
+    import { createCluster } from ${JSON.stringify(import.meta.resolve('../../../src/index.js'))};
+    const options = { ...${JSON.stringify(release)}, stateMachine: new URL('${release.stateMachine}') };
+    const end = (value) => (process.stdout.write(String(value)), process.exit());
+    ${program}`;
+  const flags = ['--input-type=module', '-e', script];
+  const { stdout, stderr } = spawnSync(process.execPath, flags, {
+    encoding: 'utf8',
+    timeout: hangMs,
+  });
+  return stdout || stderr;
+}

@@ -1,47 +1,39 @@
 /**
- * Finds the inputs of each custom state machine: the modules that it loads, and the files and
- * variables that they read while they load. Nodes compute the identity of their code from these
- * (`replica/node/machine-identity.ts`).
+ * Finds the inputs of a custom state machine: the modules that it loads, and the files and variables
+ * that they read while they load. `machine-identity.ts` computes the identity of the code from these.
  *
  * The state machine is loaded in a throwaway thread. On any other thread, a module that something
  * else has already imported would not load again, and what it depends on would go unnoticed.
  */
-import type { Inheritance } from '../actor/supervisor/preloads.js';
-import { isTrial, runTrial } from '../actor/supervisor/trial-thread.js';
-import { codeOf, type MachineInputs } from '../replica/node/machine-identity.js';
-import { runsMachines } from './node-spec.js';
-import type { ResolvedOptions } from './options.js';
+import type { Inheritance } from '../../actor/supervisor/preloads.js';
+import { runTrial } from '../../actor/supervisor/trial-thread.js';
 
-/** The inputs by module URL. They are missing for a module that no new thread can load. */
-export type InputsByUrl = Readonly<Record<string, MachineInputs | undefined>>;
+/** What a state machine depends on once it has been created. Structured-cloneable. */
+export interface MachineInputs {
+  /** The paths of its modules. Its own comes first. */
+  readonly modules: readonly string[];
+  /** The paths of the other files that they read. */
+  readonly files: readonly string[];
+  /** The variables that it reads, as `env:NAME`, `global:NAME`, `data:KEY` or `process:argv`. */
+  readonly variables: readonly string[];
+  /** The built-in modules that they import, such as `node:fs`. Absent without module hooks. */
+  readonly builtins?: readonly string[];
+  /** Whether the state machine threw while loading, so that only its static imports are complete. */
+  readonly isPartial: boolean;
+  /** The result of `codeOf`, if the files may have changed since this thread imported them. */
+  readonly code?: number;
+}
 
-/** For `threads: 0`. This thread imports a module only once, even if its files change later. */
-const loadedHere = new Map<string, Promise<MachineInputs | undefined>>();
-
-/** Returns the inputs of the state machines, if they have a log on disk to replay. */
-export async function probeMachines(
-  options: ResolvedOptions,
-  inheritance: Inheritance,
-): Promise<InputsByUrl> {
-  const { dataDir, machines, threads, worker, startTimeoutMs: timeoutMs } = options;
-  // The `worker` script may be the only code that can load the state machines.
-  if (dataDir === undefined || !runsMachines(options) || worker !== undefined || isTrial) return {};
-  const probe = (url: string): Promise<MachineInputs | undefined> =>
-    runTrial(`const url = ${JSON.stringify(url)};${probeSource}`, { inheritance, timeoutMs }).then(
-      (inputs) => inputs as MachineInputs,
-      // If the module is at fault, the nodes report that.
-      () => undefined,
-    );
-  const probeOnce = async (url: string): Promise<MachineInputs | undefined> => {
-    const inputs = await probe(url);
-    if (inputs === undefined) loadedHere.delete(url);
-    return inputs && { ...inputs, code: codeOf(url, inputs) };
-  };
-  const found = Object.values(machines).map(async (url) => {
-    const inputs = threads === 0 ? loadedHere.getOrInsertComputed(url, probeOnce) : probe(url);
-    return [url, await inputs] as const;
-  });
-  return Object.fromEntries(await Promise.all(found));
+/** Resolves to `undefined` if a new thread cannot even resolve and parse the modules. */
+export function probeMachine(
+  url: string,
+  trial: { readonly inheritance: Inheritance; readonly timeoutMs: number },
+): Promise<MachineInputs | undefined> {
+  return runTrial(`const url = ${JSON.stringify(url)};${probeSource}`, trial).then(
+    (inputs) => inputs as MachineInputs,
+    // If the module is at fault, the nodes report that.
+    () => undefined,
+  );
 }
 
 /**
@@ -50,15 +42,18 @@ export async function probeMachines(
  * Loaders such as tsx, and Node.js itself, also read files and variables. A read therefore counts
  * only if the nearest caller outside Node.js is one of the state machine's modules. Bun has no
  * module hooks, but lists ES modules in `require.cache` too.
+ *
+ * A module that needs the application's thread throws here, but only after all static imports have
+ * been resolved. An error before that point leaves a list that depends on timing, which is useless.
  */
 const probeSource = `
   const [fs, module, threads, { fileURLToPath, pathToFileURL }, { resolve }, { getCallSites }] =
     ['fs', 'module', 'worker_threads', 'url', 'path', 'util'].map((name) => process.getBuiltinModule('node:' + name));
   const { cache } = module.createRequire(process.execPath);
   const preloaded = new Set(Object.keys(cache));
-  const [modules, loaded, reads] = [new Set(), new Set(), []];
+  const [modules, builtins, loaded, reads] = [new Set(), new Set(), new Set(), []];
   const nameOf = (name) => (name?.startsWith('file:') ? fileURLToPath(name) : name);
-  let loaderDepth = 0;
+  let [loaderDepth, isPartial] = [0, false];
   const inLoader = (next, ...given) => {
     loaderDepth += 1;
     try { return next(...given); } finally { loaderDepth -= 1; }
@@ -68,7 +63,7 @@ const probeSource = `
       const found = inLoader(next, specifier, context);
       const parent = nameOf(context.parentURL);
       const isLoaders = loaderDepth > 0 || (preloaded.has(parent) && !modules.has(parent));
-      if (!isLoaders && !module.isBuiltin(found.url)) modules.add(nameOf(found.url));
+      if (!isLoaders) (module.isBuiltin(found.url) ? builtins : modules).add(nameOf(found.url));
       return found;
     },
     load(name, context, next) {
@@ -112,9 +107,16 @@ const probeSource = `
   watchCalls('file', fs.promises, 'readFile', pathOf);
   module.syncBuiltinESMExports?.();
 
-  const exported = await import(url);
-  const made = (exported.createStateMachine ?? exported.default?.createStateMachine)();
-  made?.catch?.(() => {});
+  const uncaught = new Promise((_, reject) => process.on('uncaughtException', reject));
+  try {
+    const exported = await Promise.race([import(url), uncaught]);
+    const made = (exported.createStateMachine ?? exported.default?.createStateMachine)();
+    made?.catch?.(() => {});
+  } catch (error) {
+    const isUnlinked = /^ERR_(MODULE_NOT_|PACKAGE_|UNKNOWN_FILE_|UNSUPPORTED_)/.test(error?.code);
+    if (isUnlinked || error instanceof SyntaxError || !module.registerHooks) throw error;
+    isPartial = true;
+  }
   if (module.registerHooks === undefined) {
     modules.add(nameOf(import.meta.resolve(url)));
     for (const path of Object.keys(cache)) {
@@ -133,4 +135,7 @@ const probeSource = `
   };
   const files = own.filter(([kind, path]) => kind === 'file' && isRegular(path)).map(([, path]) => path);
   const variables = own.filter(([kind]) => kind !== 'file').map(([kind, name]) => kind + ':' + name);
-  return { modules: [...modules], files: [...new Set(files)], variables: [...new Set(variables)].sort() };`;
+  return {
+    modules: [...modules], files: [...new Set(files)], variables: [...new Set(variables)],
+    builtins: module.registerHooks && [...builtins], isPartial,
+  };`;
