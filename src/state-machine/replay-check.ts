@@ -29,6 +29,8 @@ import type { MachineStamp, StoreSettings } from './settings.js';
 export interface MachineIdentity {
   /** The checksum of its modules, and of the files that they read. */
   readonly code: number;
+  /** The checksum that receipts of data format 8 have for the same code, if that is known. */
+  readonly format8Code?: number | undefined;
   /** Whether some modules may be missing from `code`. A replay is then always compared. */
   readonly isPartial: boolean;
   /** Returns a checksum of the variables read at startup, and by commands since the last call. */
@@ -63,7 +65,8 @@ export interface AppliedEntry extends LogPosition {
  *
  * - `declared`: not at all, because the code lists their version in `replays`.
  * - `own`: they belong to this code, and are compared only if its configuration has changed.
- * - `unknown`: an earlier release logged them, so they are compared with any receipts that exist.
+ * - `unknown`: an earlier release logged them, and nothing shows that the code has changed, so they
+ *   are compared with any receipts that exist.
  * - `new`: other code logged them, but has not acknowledged them.
  * - `foreign`: other code may have acknowledged them, so receipts must prove the replay.
  */
@@ -84,6 +87,8 @@ export class ReplayCheck {
   readonly #lastStateIndex: number = 0;
   /** The receipt of the last `foreign` batch, until the state has been compared with it. */
   #unproven: { readonly receipt: Receipt; readonly version: string } | undefined;
+  /** Whether the receipts show that an earlier release ran other code. */
+  readonly #hasChangedSinceFormat8: boolean;
   /** Whether `own` commands are compared too. */
   #isInDoubt: boolean;
 
@@ -96,6 +101,11 @@ export class ReplayCheck {
     this.#identity = machine.identity;
     this.#isInDoubt = machine.identity.isPartial;
     this.#lastIndex = lastIndex;
+    const { code: ownCode, format8Code } = machine.identity;
+    this.#hasChangedSinceFormat8 =
+      format8Code !== undefined &&
+      receipts.length > 0 &&
+      !receipts.some(({ code }) => code === format8Code || code === ownCode);
     for (const { index, term, settings } of logged.toReversed()) {
       const [, , , code, since = index] = this.#stampIn(settings) ?? [];
       if (code !== undefined) this.#claims.push({ index, term, code, since });
@@ -172,7 +182,8 @@ export class ReplayCheck {
     const { code } = this.#identity;
     const claimed = this.#claimOf(index);
     if ((claimed ?? logged) === code) return 'own';
-    if ((claimed ?? logged) === undefined) return 'unknown';
+    if ((claimed ?? logged) === undefined)
+      return this.#hasChangedSinceFormat8 ? 'foreign' : 'unknown';
     const receipts = this.#receipts.get(index)?.filter((one) => one.term === term) ?? [];
     // This node's log may end before the stamp of the leader that first applied the entry.
     const isAppliedByOwnCode = receipts.length > 0 && receipts.every((one) => one.code === code);

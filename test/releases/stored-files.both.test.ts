@@ -6,7 +6,10 @@ import { once } from 'node:events';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { crc32 } from 'node:zlib';
 import { type ClusterOptions, createCluster } from '../../src/index.js';
+import { readReceipts, receiptBytes, writeReceipt } from '../../src/protocol/receipt.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { balsaHere } from '../cli/in-process.js';
 import { damageLog } from '../support/directory.js';
@@ -317,5 +320,38 @@ test.serial(
 
     t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
     await t.throwsAsync(open('version: 1, apply: () => 0'), { code: 'RAFT_WRONG_MACHINE' });
+  },
+);
+
+test.serial(
+  'a changed file is rejected if the receipts of 0.8.0 have no checksum of the state @slow',
+  async (t) => {
+    const { folder, dataDir, expected } = unpack(t, 'd097711-machine-killed');
+    const text = readFileSync(listMachine, 'latin1');
+    // Make the receipts those that 0.8.0 writes for this text and a large state.
+    for (const id of ['n1', 'n2', 'n3']) {
+      const path = join(dataDir, id, 'machines.receipts');
+      const { clusterId } = JSON.parse(readFileSync(join(dataDir, id, 'identity.json'), 'utf8'));
+      const [bytes, seed] = [readFileSync(path), crc32(clusterId)];
+      for (const [at, receipt] of [...readReceipts(bytes, seed, 0)].entries()) {
+        const stateless = { ...receipt, code: crc32(text), state: 0 };
+        writeReceipt(stateless, bytes.subarray(at * receiptBytes), seed);
+      }
+      writeFileSync(path, bytes);
+    }
+    const open = (name: string, source: string) => {
+      const stateMachine = pathToFileURL(join(folder, name));
+      writeFileSync(stateMachine, source, 'latin1');
+      return createCluster({ dataDir, threads: 0, stateMachine });
+    };
+
+    const changed = open('changed.mjs', text.replace('[command, index]', '[index]'));
+    await t.throwsAsync(
+      changed.then((cluster) => cluster.close()),
+      { code: 'RAFT_WRONG_MACHINE' },
+    );
+
+    await using cluster = await open('same.mjs', text);
+    t.deepEqual(await contentsOf(cluster), expected);
   },
 );

@@ -7,6 +7,7 @@
  * _configuration_ is the variables that it reads. It is kept apart because variables such as `PORT`
  * or `HOSTNAME` may differ on every start.
  */
+import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { getEnvironmentData } from 'node:worker_threads';
 import { tryOrUndefined } from '../../base/errors.js';
@@ -20,13 +21,17 @@ import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-
 export interface IdentifiedMachine {
   readonly machine: Machine;
   readonly code: number;
+  readonly format8Code: number | undefined;
   readonly isPartial: boolean;
   readonly configuration: number;
   readonly late: LateInputs;
 }
 
 /** What this thread has imported, by URL. Like the module itself, it is read only once. */
-const imported = new Map<string, { code: number; isPartial: boolean; configuration?: number }>();
+const imported = new Map<
+  string,
+  Omit<IdentifiedMachine, 'machine' | 'configuration' | 'late'> & { configuration?: number }
+>();
 
 /**
  * Creates the state machine with the factory that `load` imports. If `inputs` are missing or
@@ -46,7 +51,11 @@ export async function identifyMachine(
     const { modules: probed = [pathOf(url)], files = [], code } = inputs ?? {};
     const modules = graph?.filesFrom(probed) ?? probed;
     const known = modules.length === probed.length ? code : undefined;
-    return { code: known ?? codeOf(url, { modules, files }), isPartial };
+    return {
+      code: known ?? codeOf(url, { modules, files }),
+      format8Code: format8CodeOf(url),
+      isPartial,
+    };
   });
   const machine = late.watch(create);
   // The top level of the module saw the first values, and the factory has seen the current ones.
@@ -73,6 +82,18 @@ export function codeOf(
   ];
   const own = protocol === 'data:' ? url : `${search}${hash} ${checksumOfFile(entry)}`;
   return crc32([own, ...parts.sort()].join('\n'));
+}
+
+/**
+ * Returns the checksum that a receipt of data format 8 has for this code. That checksum also covers
+ * files that a module merely mentions, so it can be reproduced only for a module that names none.
+ */
+function format8CodeOf(url: string): number | undefined {
+  const text = tryOrUndefined(() => readFileSync(pathOf(url), 'latin1'));
+  const namesModule = /(?:from|import\s*\(?|require\s*\()\s*['"](?!node:|balsa['"])/;
+  if (text === undefined || namesModule.test(text)) return undefined;
+  const { search, hash } = new URL(url);
+  return crc32(text, crc32(search + hash));
 }
 
 /**

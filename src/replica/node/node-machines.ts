@@ -56,11 +56,11 @@ export function receiptStoreOf(
   const inputsFiles: InputsFile[] = [];
   const identities = new Map<string, MachineIdentity>();
   for (const [slot, loaded] of machines as ReadonlyMap<string, IdentifiedMachine>) {
-    const { isPartial, configuration, late } = loaded;
+    const { format8Code, isPartial, configuration, late } = loaded;
     const inputs = new InputsFile(file.places, urls[slot] as string, loaded);
     const takeConfiguration = (): number => (configuration ^ late.takeVariables()) >>> 0;
     inputsFiles.push(inputs);
-    identities.set(slot, { code: inputs.code, isPartial, takeConfiguration });
+    identities.set(slot, { code: inputs.code, format8Code, isPartial, takeConfiguration });
   }
   return {
     identities,
