@@ -113,7 +113,7 @@ test.serial(
     const others = runs.flatMap(({ called }) => called.match(/--shard \d\/4|run\.js \w+/g) ?? []);
     t.deepEqual(others.sort(), [
       ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4'],
-      ...['run.js bun', 'run.js deno', 'run.js f4595cf', 'run.js node'],
+      ...['run.js bun', 'run.js d097711', 'run.js deno', 'run.js node'],
     ]);
   },
 );
@@ -179,7 +179,7 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', 'knip'],
     ...['managers.js', 'npm cit', 'npm start'],
     ...['arm64', 'bun', 'deno', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
-    ...['releases/run.js f4595cf', 'test:slow', 'tests/run.js f4595cf'],
+    ...['releases/run.js f4595cf', 'test:slow', 'tests/run.js d097711'],
   ]);
 });
 

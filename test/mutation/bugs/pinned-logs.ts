@@ -2,6 +2,9 @@
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { apart, base, campaign, crash, small, stubborn, writes } from '../plan.js';
 
+/** Opens both clients' sessions, so that later writes reach n1's log even if it is partitioned. */
+const sessionAtN1 = writes({ at: 800, count: 2, node: 'n1' });
+
 /**
  * n1 has the longest log, but n2 and n3 have newer entries. Then n2 crashes, which leaves n3 as the
  * only running node with those entries.
@@ -16,8 +19,7 @@ export const longAgainstNew: Scenario = {
     crash(1_995, 3_500, 'n2'),
   ],
   operations: [
-    // Open the session first, so that each of the next writes reaches n1's log.
-    ...writes({ at: 800, count: 1, node: 'n1' }),
+    ...sessionAtN1,
     ...writes({ at: 1_010, count: 30, everyMs: 2, node: 'n1' }),
     ...writes({ at: 1_400, count: 3, everyMs: 20, node: 'n2' }),
   ],
@@ -42,7 +44,7 @@ export const replacedBeforeRestart: Scenario = {
     campaign(1_200, 'n3'),
     crash(1_900, 2_000, 'n1'),
   ],
-  operations: writes({ at: 1_010, count: 30, everyMs: 2, node: 'n1' }),
+  operations: [...sessionAtN1, ...writes({ at: 1_010, count: 30, everyMs: 2, node: 'n1' })],
   safetyMs: 3_000,
 };
 
@@ -63,6 +65,7 @@ const crossing: Scenario = {
     crash(3_000, 3_100, 'n1'),
   ],
   operations: [
+    ...sessionAtN1,
     ...writes({ at: 1_010, count: 300, everyMs: 2, node: 'n1' }),
     ...writes({ at: 1_700, count: 100, everyMs: 5, node: 'n2', bytes: 1_000 }),
   ],
