@@ -1,5 +1,7 @@
 /** Tests how the store reads and tracks etcd's wall clock, which it needs to delete expired keys. */
 import { createServer } from 'node:http';
+import { connect } from 'node:net';
+import { pipeline } from 'node:stream';
 import test from 'ava';
 import { sleep } from '../../src/base/time/clock.js';
 import { EtcdClock } from '../../src/etcd/connection/etcd-clock.js';
@@ -8,6 +10,7 @@ import { listen } from './relay.js';
 import { DrivenEtcd } from './simulated/driven.js';
 
 const date = 'Thu, 01 Jan 2026 00:00:07 GMT';
+const version = '{"etcdserver":"3.4.23"}';
 const read = (address: string, proxyUrl?: string) =>
   readHttpDate(
     { address, credentials: undefined, httpProxy: false },
@@ -21,8 +24,39 @@ const serving = (t, body: string) =>
   );
 
 test("the Date header counts only in etcd's own response", async (t) => {
-  t.is(await read(await serving(t, '{"etcdserver":"3.4.23"}')), Date.parse(date));
+  t.is(await read(await serving(t, version)), Date.parse(date));
   await t.throwsAsync(read(await serving(t, '404 page not found')), { message: /not come from/ });
+});
+
+test('a time that a reverse proxy has set does not count', async (t) => {
+  const proxy = (headers) =>
+    listen(
+      t,
+      createServer((_, response) => response.writeHead(200, headers).end(version)),
+    );
+
+  t.is(await read(await proxy({ server: 'nginx' })), Number.NaN);
+  t.is(await read(await proxy({ server: 'nginx', 'etcd-date': date })), Date.parse(date));
+});
+
+test.serial('with httpProxy, the clock is read through the same tunnel as gRPC', async (t) => {
+  const address = await serving(t, version);
+  const tunnels = [];
+  const proxy = createServer((_, response) => response.writeHead(405).end());
+  proxy.on('connect', ({ url, headers }, near) => {
+    tunnels.push([url, headers['proxy-authorization']]);
+    near.write('HTTP/1.1 200 OK\r\n\r\n');
+    pipeline(near, connect(Number(address.split(':')[1]), '127.0.0.1'), near, () => {});
+  });
+  const proxyUrl = `http://ann:p%40ss@${await listen(t, proxy)}`;
+  t.teardown(() => delete process.env.no_grpc_proxy);
+
+  for (const exceptions of ['example.com,10.0.0.0/8', '127.0.0.0/8', '127.0.0.1']) {
+    process.env.no_grpc_proxy = exceptions;
+    t.is(await read(address, proxyUrl), Date.parse(date));
+  }
+
+  t.deepEqual(tunnels, [[address, `Basic ${btoa('ann:p@ss')}`]]);
 });
 
 test("the bounds always contain etcd's time, become narrow, and follow a clock that is set back", async (t) => {
