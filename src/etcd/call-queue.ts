@@ -12,15 +12,19 @@
  * If each call started in that state, it would fail in flight and use up the time of the next, and
  * the key would never recover. When a running call times out, the calls behind it that are short of
  * time therefore give up their turns, except the last. They are never sent, and time out as usual.
+ *
+ * The deadline of a signal is unknown, so no call can be skipped because of it. Instead, a write in a
+ * backlog may finish after its abort, which costs the next write less time than cancelling it.
  */
 
 import { type CheckedCall, remainderOf } from '../api/call-options.js';
 import { type OutstandingBytes, overloaded } from '../api/client-limits.js';
 import type { KeySpan } from '../api/operation.js';
-import { failureOf } from '../api/write-outcome.js';
+import type { AtomicResult } from '../api/store.js';
+import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../base/errors.js';
 import { Link } from '../base/memory/linked-list.js';
-import { CallDeadline } from '../base/time/call-deadline.js';
+import { CallDeadline, untilAborted } from '../base/time/call-deadline.js';
 import type { Clock } from '../base/time/clock.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { lateMsOf, WaitingLine } from './connection/waiting-line.js';
@@ -93,6 +97,8 @@ const slotBytes = 2 ** 13;
 const waitingMax = 2 ** 18;
 /** The estimated heap overhead of a waiting call, in bytes. */
 const waitingBytes = 4_000;
+/** A write in a backlog may run for as long as it has waited before an abort cancels it, up to this. */
+const graceMsMax = 1_000;
 /** The end of an unbounded range. It sorts after every key, because no byte is this large. */
 const noEnd = '\u0100';
 
@@ -142,19 +148,29 @@ export class CallQueue {
       call = await this.#wait(turn, queued);
       evenMs = 2 * clock.nowMs() - joinedMs;
     }
-    let result: T | undefined;
-    let timedOutAtMs: number | undefined;
-    try {
-      result = await task(call, turn.previous);
-      return result;
-    } catch (error) {
-      if (isRaftError(error, 'RAFT_TIMEOUT')) timedOutAtMs = clock.nowMs();
-      if (call.signal?.aborted && clock.nowMs() < evenMs) this.#ready.preferNewest();
-      throw error;
-    } finally {
-      this.#freeSlots += turn.slots;
-      this.#leave(turn, result, timedOutAtMs);
-    }
+    const { signal } = call;
+    const execute = async (given: Call): Promise<T> => {
+      let result: T | undefined;
+      let timedOutAtMs: number | undefined;
+      try {
+        result = await task(given, turn.previous);
+        return result;
+      } catch (error) {
+        if (isRaftError(error, 'RAFT_TIMEOUT')) timedOutAtMs = clock.nowMs();
+        throw error;
+      } finally {
+        if (signal?.aborted && clock.nowMs() < evenMs) this.#ready.preferNewest();
+        this.#freeSlots += turn.slots;
+        this.#leave(turn, result, timedOutAtMs);
+      }
+    };
+    if (turn.followers === undefined || !signal || signal.aborted) return await execute(call);
+    const untilMs = Math.min(evenMs, clock.nowMs() + graceMsMax);
+    return await outlastAbort((later) => execute({ ...call, signal: later }), {
+      signal,
+      clock,
+      untilMs,
+    });
   }
 
   /** Creates the turn for a call, and links it behind the earlier turns that it conflicts with. */
@@ -258,6 +274,33 @@ export class CallQueue {
       turn.begin?.();
     }
   }
+}
+
+/**
+ * Runs a write that `signal` does not cancel before `untilMs`. The result still rejects as soon as
+ * the signal aborts.
+ */
+async function outlastAbort<T>(
+  write: (signal: AbortSignal) => Promise<T>,
+  { signal, clock, untilMs }: { signal: AbortSignal; clock: Clock; untilMs: number },
+): Promise<T> {
+  const controller = new AbortController();
+  const writing = write(controller.signal);
+  try {
+    return await untilAborted(writing, signal);
+  } catch (error) {
+    if (!signal.aborted || error !== signal.reason) throw error;
+  }
+  const cancel = (): void => controller.abort(signal.reason);
+  if (clock.nowMs() >= untilMs) {
+    cancel();
+    return await writing;
+  }
+  const timer = clock.setTimer(untilMs - clock.nowMs(), cancel);
+  const stop = (): void => timer[Symbol.dispose]();
+  writing.then(stop, stop);
+  // Only writes have followers, and the result of every write has these fields.
+  throw failureOf(signal.reason, 'unknown', () => settledBy(writing as Promise<AtomicResult>));
 }
 
 function textOf(key: Uint8Array): string {

@@ -3,6 +3,7 @@
  * timeout and after an overload. `recovery.soak.test.ts` repeats the outages on a real etcd.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { RaftError } from '../../src/base/errors.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 import { simulate } from '../../src/lab/test/index.js';
 import { OpenLoop, type Workload, workloads } from '../support/open-loop.js';
@@ -185,6 +186,48 @@ const nearCapacity: Record<string, Omit<Trial, 'trouble' | 'afterMs'>> = {
     ...{ gapMs: 28, plan: few, options: retry },
   },
 };
+
+const signalled = () => ({ signal: AbortSignal.timeout(requestTimeoutMs) });
+for (const [name, call] of Object.entries({
+  sets: (store, key) => store.set(key, 1, signalled()),
+  increments: (store, key) => store.increment(key, 1, signalled()),
+})) {
+  test(`${name} of one key recover if only their signals limit the wait`, async (t) => {
+    const workload = (store, key) => ({ call: () => call(store, key) });
+    const trial = { workload, plan: slow, options: retry, trouble: cutOff(3_000) };
+
+    const { failedMs } = await run({ ...trial, gapMs: 100, afterMs: 4_000 });
+
+    t.true(failedMs < 1_000, `failures for ${failedMs} ms`);
+  });
+}
+
+test('a write that is aborted in a backlog rejects at once, and precedes later writes', async (t) => {
+  for (const lateMs of [0, 20_000]) {
+    const etcd = new DrivenEtcd();
+    const client = etcd.client(slow);
+    const store = await etcd.until(client.open());
+    const controller = new AbortController();
+    const first = store.set('k', 1);
+    const aborted = store.set('k', 2, { signal: controller.signal }).catch((error) => error);
+    const last = store.delete('k');
+    await etcd.until(first);
+    const hazard = (way) => (way === 'request' ? lateMs : 0);
+    client.hazards.add(hazard);
+    await etcd.pass(10);
+    client.hazards.delete(hazard);
+    const abortedMs = etcd.clock.nowMs();
+
+    controller.abort(new RaftError('RAFT_TIMEOUT', 'The deadline has passed.'));
+
+    const error = await etcd.until(aborted);
+    t.deepEqual([error.details.outcome, etcd.clock.nowMs()], ['unknown', abortedMs]);
+    t.like(await etcd.until(last), { deleted: 1 });
+    t.like(await etcd.until(error.settle()), { done: true });
+    await etcd.pass(lateMs);
+    t.false(await etcd.until(store.has('k')));
+  }
+});
 
 for (const [name, trial] of Object.entries(nearCapacity)) {
   test(`${name} near capacity recover from an outage and from an overload @slow`, async (t) => {
