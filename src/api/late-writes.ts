@@ -4,7 +4,7 @@
  * `error.settle()` for each such write, after which it can no longer be applied, and delays later
  * writes in the meantime.
  *
- * Every store client has one `LateWrites`, which the adapters and the cache reach through
+ * Every store client has one `LateWrites`, which the adapters, the cache and the queue reach through
  * `lateWritesOf`. etcd can settle only writes that carry an idempotency key, which a store with
  * `exactlyOnce: false` omits. The features therefore name the prefixes of their keys, and the etcd
  * engine always adds an idempotency key to the writes under those prefixes.
@@ -55,7 +55,12 @@ export class LateWrites {
    */
   add(error: unknown): void {
     if (!isRaftError(error) || error.details.outcome !== 'unknown') return;
-    this.#unsettled.add(() => error.settle());
+    this.addSettle(() => error.settle());
+  }
+
+  /** Like `add`, for a write whose call was aborted, so that its error may have no `settle`. */
+  addSettle(settle: Settle): void {
+    this.#unsettled.add(settle);
     void this.#settleAll();
   }
 

@@ -113,6 +113,28 @@ test.serial(
   },
 );
 
+test.serial('a job that was removed after its add had failed does not appear later', async (t) => {
+  for (const ending of ['abort', 'timeout']) {
+    const { etcd, client, store } = await stage();
+    const queue = openQueue(store, 'q');
+    const controller = new AbortController();
+    // Reads pass, but until `endMs`, the commit and its fence wait in the network.
+    const endMs = etcd.clock.nowMs() + 7_000;
+    client.hazards.add((way, method) =>
+      way === 'request' && method === 'txn' ? Math.max(0, endMs - etcd.clock.nowMs()) : 0,
+    );
+    const failing = queue.add(1, { id: 'a', signal: controller.signal }).catch((error) => error);
+    await etcd.pass(2_500);
+    if (ending === 'abort') controller.abort();
+    t.true((await etcd.until(failing)) instanceof Error);
+
+    await etcd.until(queue.remove('a'));
+
+    await etcd.pass(lateMs);
+    t.is(await etcd.until(queue.job('a')), undefined, ending);
+  }
+});
+
 /** Makes a `set` give up while it is on its way, and lets later requests arrive in time. */
 async function abandonSet({ etcd, store, network, delay }) {
   const controller = new AbortController();

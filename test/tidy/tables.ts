@@ -186,6 +186,7 @@ export const importTable: ImportTable = {
   'features/queue': [
     'api (types)',
     'features/shared',
+    'api/late-writes',
     'api/bounds/call-limit',
     'api/optional-access',
     'api/store-errors',

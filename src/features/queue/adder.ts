@@ -11,9 +11,10 @@
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
+import { type LateWrites, lateWritesOf } from '../../api/late-writes.js';
 import type { AtomicResult, Transaction } from '../../api/store.js';
 import { failureOf, settledBy } from '../../api/write-outcome.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
+import { isRaftError, RaftError, type Settled } from '../../base/errors.js';
 import { allSettled } from '../../base/runtime/promises.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { newToken } from '../shared/ambient.js';
@@ -63,6 +64,8 @@ const jobOverheadBytes = 400;
 const callOverheadBytes = 1_000;
 
 export class Adder {
+  /** The failed adds of jobs with a user-supplied id, which could still undo a later removal. */
+  readonly late: LateWrites;
   readonly #jobStore: JobStore;
   readonly #ranks = new RankSequence(newToken());
   readonly #waiting = new Set<PendingChunk>();
@@ -77,6 +80,7 @@ export class Adder {
   #lastStaleReads = 0;
 
   constructor(jobStore: JobStore) {
+    this.late = lateWritesOf(jobStore.traits.client);
     this.#jobStore = jobStore;
   }
 
@@ -228,8 +232,13 @@ export class Adder {
    */
   #abortChunk(chunk: PendingChunk, reason: unknown): void {
     const commit = this.#committing;
-    if (this.#dequeue(chunk) || commit === undefined) chunk.reject(failureOf(reason, 'rejected'));
-    else chunk.reject(failureOf(reason, 'unknown', () => settledBy(commit)));
+    if (this.#dequeue(chunk) || commit === undefined) {
+      chunk.reject(failureOf(reason, 'rejected'));
+      return;
+    }
+    const settle = (): Promise<Settled> => settledBy(commit);
+    if (hasUserId(chunk)) this.late.addSettle(settle);
+    chunk.reject(failureOf(reason, 'unknown', settle));
   }
 
   /** Removes a chunk from the waiting set, and returns whether it was there. */
@@ -262,6 +271,7 @@ export class Adder {
         if (firstJobs.some(needsHint)) await this.raisePriorityHint(firstJobs);
         while (calls.length > 0) calls = await this.#commit(calls, position);
       } catch (error) {
+        if (calls.some(hasUserId)) this.late.add(error);
         for (const { reject } of calls) reject(error);
         // Reject the waiting calls too. Each of them would either run into the same timeout, or
         // overtake a write that may still be applied.
@@ -324,6 +334,10 @@ export class Adder {
       return false;
     });
   }
+}
+
+function hasUserId({ jobs }: Chunk): boolean {
+  return jobs[0]?.fields.id !== undefined;
 }
 
 /** How many keys a new job has: its own, and `id/ID` if it stores its id. */

@@ -329,6 +329,9 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);
     return this.#write(tx, bounds, async (call) => {
+      const { late } = this.#adder;
+      // The edit could otherwise find no job, and a failed `add` would create it afterwards.
+      if (!late.isEmpty) await late.settled(call.signal);
       const jobStore = this.#jobStore.boundTo(call);
       if (tx === undefined) return await edit(jobStore, id, decideIn(jobStore));
       return await editWithin({ tx, signal: call.signal }, jobStore, id, decideIn(jobStore));
