@@ -315,3 +315,20 @@ onEtcd('calls that encounter no expired key take one request each', async (t, { 
 
   t.deepEqual(methods, ['range', 'range', 'range', 'range', 'txn', 'txn', 'txn']);
 });
+
+onEtcd(
+  "a large write's check for expired keys is not answered from an outdated state",
+  async (t, { etcd, store, pass }) => {
+    await store.set('a', 1, minute);
+    await passMinuteWithElection({ etcd, pass });
+    // A member answers a transaction without operations by itself. This one has not seen the key.
+    etcd.before = (method, { success = [], failure = [] }) =>
+      method === 'txn' && success.length + failure.length === 0
+        ? { succeeded: true, responses: [] }
+        : undefined;
+
+    await store.set('a', new Uint8Array(600_000), { keepTtl: true });
+
+    t.like(await store.entry('a'), { version: 1, leaseId: undefined });
+  },
+);
