@@ -30,6 +30,8 @@ class NotedEtcd extends DrivenEtcd {
   excessMs = 0;
   leasesMost = 0;
   intercept: DrivenEtcd['before'] = () => undefined;
+  /** The new key of each moved write, by revision. A key can move before its `set` has resolved. */
+  readonly #movedTo = new Map<number, string>();
 
   constructor(weak?: Partial<Weaknesses>) {
     super(weak);
@@ -45,8 +47,8 @@ class NotedEtcd extends DrivenEtcd {
 
   async set(store: EtcdStore, key: string, ttlMs: number): Promise<void> {
     const dueMs = this.clock.nowMs() + ttlMs;
-    await this.until(store.set(key, 0, { ttlMs }));
-    this.dueMs.set(key, dueMs);
+    const { revision } = await this.until(store.set(key, 0, { ttlMs }));
+    this.dueMs.set(this.#movedTo.get(revision) ?? key, dueMs);
   }
 
   async setInVain(store: EtcdStore, key: string, ttlMs: number): Promise<void> {
@@ -67,6 +69,7 @@ class NotedEtcd extends DrivenEtcd {
   move(from: string, to: string): void {
     const [kv, dueMs] = [this.keys.get(from), this.dueMs.get(from)];
     if (kv === undefined) return;
+    this.#movedTo.set(kv.modRevision, to);
     this.delete(from);
     this.write({ put: { ...kv, key: Buffer.from(to) } });
     this.dueMs.set(to, dueMs);

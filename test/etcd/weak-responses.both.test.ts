@@ -160,7 +160,7 @@ test.serial(
 
       await etcd.until(store.set('a', 1, { ttlMs: 2_000 }));
 
-      t.is(Math.round((await etcd.until(store.ttl('a'))) / 10) * 10, leftMs);
+      t.is(Math.round((await etcd.until(store.ttl('a'))) / 100) * 100, leftMs);
     }
   },
 );

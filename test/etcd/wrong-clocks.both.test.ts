@@ -1,6 +1,6 @@
 /**
  * Tests, on the simulated etcd, that a client whose clock is ahead can't delete or replace a live
- * key, and that clients with correct clocks can still write to expired keys.
+ * key, that a writer whose clock is behind doesn't shorten its TTLs, and that clients with correct clocks can still write to expired keys.
  */
 import { Prng } from '../../src/base/prng.js';
 import { sleep } from '../../src/base/time/clock.js';
@@ -103,15 +103,44 @@ onEtcd('a clock that jumps ahead deletes no key that the same store wrote', asyn
   t.truthy(etcd.keys.get('a'));
 });
 
-for (const [name, servesHttp, skewMs, hasElection] of [
-  ['after an election', true, 0, true],
-  ["without access to etcd's clock", false, 0, false],
-  ["if etcd's clock is a day ahead", true, dayMs, true],
+for (const [what, writerSkewMs, etcdSkewMs, skewMs] of [
+  ["the writer's clock is 3 s behind", -3_000, 0, 0],
+  ["the writer's clock is a day behind", -dayMs, 0, 0],
+  ["etcd's clock and another store's are a day ahead", 0, dayMs, dayMs],
+] as const) {
+  onEtcd(`a key lives for its whole TTL if ${what}`, async (t, etcd) => {
+    etcd.skewMs = etcdSkewMs;
+    const other = storeOf(etcd, skewMs);
+    await storeOf(etcd, writerSkewMs).set('a', 5, { ttlMs: 5_000 });
+    await sleep(etcd.clock, 4_500);
+
+    t.like(await other.set('a', 0, { ifAbsent: true }), { succeeded: false });
+    t.is(await other.get('a'), 5);
+    // etcd deletes a key within 2.5 s of its expiry.
+    await sleep(etcd.clock, 3_000);
+    t.false(await other.has('a'));
+  });
+}
+
+onEtcd('a key lives for its whole TTL after its writer has set the clock back', async (t, etcd) => {
+  const client = etcd.client();
+  const store = client.store();
+  await store.set('a', 1, minute);
+  client.skewMs = -dayMs;
+
+  await store.set('a', 2, minute);
+
+  t.like(await storeOf(etcd).set('a', 0, { ifAbsent: true }), { succeeded: false });
+});
+
+for (const [name, servesHttp, hasElection] of [
+  ['after an election', true, true],
+  ["without access to etcd's clock", false, false],
 ] as const) {
   onEtcd(
     `every call of another store treats an expired key as missing ${name} @slow`,
     async (t, etcd) => {
-      Object.assign(etcd, { servesHttp, skewMs });
+      etcd.servesHttp = servesHttp;
       const writer = storeOf(etcd);
       for (const [what, [call, expected]] of Object.entries(callsOnExpiredKey)) {
         const revision = await setKeysAround(writer, minute);

@@ -95,7 +95,8 @@ export class Connection {
     this.#newest = NewestRevision.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
     this.etcdClock = new EtcdClock(clock, async (signal) => {
-      const member = this.#isStopped ? undefined : this.#members.chosen;
+      const call = { ...checkCall, signal };
+      const member = await this.#memberFor('status', call, clock.nowMs() + attemptTimeoutMs);
       return (await member?.readDate(signal)) ?? Number.NaN;
     });
     this.#limiter = new RequestLimiter(clock, limits.requestsMax);

@@ -1,6 +1,7 @@
 /**
  * Tracks the wall clock of etcd, which decides whether a key that looks expired to this machine may
- * be deleted (`leases/expired-keys.ts`).
+ * be deleted (`leases/expired-keys.ts`), and whether this machine may state when a key expires
+ * (`leases/ttl-leases.ts`).
  *
  * etcd's gRPC API reveals no time, but its HTTP responses have a `Date` header in whole seconds.
  * Each reading gives a lower and an upper bound, which the monotonic clock carries forward. A
@@ -12,6 +13,8 @@
  */
 import type { Clock, Timer } from '../../base/time/clock.js';
 
+/** A larger difference between this machine's clock and etcd's means that one of them is wrong. */
+export const skewMsMax = 1_000;
 /** The rate at which two clocks may drift apart. Quartz clocks stay well within it. */
 const drift = 200e-6;
 const readTimeoutMs = 1_000;
@@ -19,6 +22,8 @@ const readTimeoutMs = 1_000;
 const pauseMs = 20;
 /** The resolution of the header. A reading is repeated after this long even if it can't add much. */
 const secondMs = 1_000;
+/** The age at which `refreshIfOld` repeats a reading. */
+const oldMs = 60_000;
 /** After this many failed readings in a row, the clock counts as unavailable. */
 const failuresMax = 3;
 /** Background readings stop at this accuracy, plus two round trips, or after this many of them. */
@@ -67,6 +72,18 @@ export class EtcdClock {
     const isWorthIt = sinceMs >= (mayHaveTicked && !this.isUnavailable ? pauseMs : secondMs);
     if (isWorthIt) this.#startReading(halvingsMax);
     return this.#reading;
+  }
+
+  /**
+   * Starts a single reading unless there is a recent one. Returns the reading in progress, if it is
+   * worth waiting for.
+   */
+  refreshIfOld(): Promise<void> | undefined {
+    const mayRecover = this.#failures > 0 && !this.isUnavailable;
+    if (this.#clock.nowMs() - this.#askedAtMs >= (mayRecover ? secondMs : oldMs)) {
+      this.#startReading(0);
+    }
+    return this.isUnavailable ? undefined : this.#reading;
   }
 
   get #latestMs(): number {

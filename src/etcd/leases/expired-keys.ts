@@ -21,6 +21,7 @@ import type { LeaseId } from '../../api/store.js';
 import { RaftError } from '../../base/errors.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
+import { skewMsMax } from '../connection/etcd-clock.js';
 import { leaseIs, leaseIsNot, testOf } from '../connection/transaction-parts.js';
 import type { KeyValue } from '../locks/lock-keys.js';
 import { windowOf } from './expiry-window.js';
@@ -48,8 +49,6 @@ const overdueMs = 60_000;
 const usualLeaseMs = 2_000;
 /** etcd looks for expired leases twice a second, and then needs time to revoke them. */
 const revokeDelayMs = 1_000;
-/** A larger difference between this machine's clock and etcd's means that one of them is wrong. */
-const skewMsMax = 1_000;
 /** The longest wait for evidence, even if the call has no timeout. */
 const waitMsMax = { read: 3_500, overwrite: 3_500, condition: 10_000 } as const;
 /** The interval between checks while a call waits. */

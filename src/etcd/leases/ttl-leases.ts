@@ -9,10 +9,14 @@
  *     lease     |----------------------------------------|     whole seconds
  *
  * A key's TTL starts when its write obtains the lease.
+ *
+ * Other stores delete a key once etcd's clock has passed its window. If this machine's clock is
+ * behind etcd's, that would be too early, so the lease gets an id without a window.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
+import { skewMsMax } from '../connection/etcd-clock.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { leaseIdOf, serials, widthFor, widthsMs, windowAround } from './expiry-window.js';
@@ -73,7 +77,7 @@ export class TtlLeases {
     if (shared) {
       shared.take(keys, clock.nowMs() + ttlMs);
       // An empty id means that etcd has not granted the lease yet.
-      if (shared.id === '') await this.#waitFor(shared, remaining());
+      if (shared.id === '') await this.#waitFor(shared.granting, remaining());
       if (shared.id !== '') return shared;
       shared.ended += 1;
     }
@@ -99,17 +103,17 @@ export class TtlLeases {
   }
 
   /**
-   * Waits a limited time for a grant that another write started. That grant uses the other write's
-   * signal and timeout, so it may fail or hang.
+   * Waits a limited time for a request that this call does not control, such as the grant of another
+   * write, and that may therefore fail or hang.
    */
-  async #waitFor({ granting }: TtlLease, call: CheckedCall): Promise<void> {
+  async #waitFor(request: Promise<unknown> | undefined, call: CheckedCall): Promise<void> {
     using deadline = new CallDeadline({
       clock: this.#connection.clock,
       signals: [call.signal],
       timeoutMs: Math.min(call.timeoutMs / 2, backgroundCall.timeoutMs),
       late: () => undefined,
     });
-    await deadline.race(Promise.resolve(granting)).catch(() => undefined);
+    await deadline.race(Promise.resolve(request)).catch(() => undefined);
   }
 
   /**
@@ -119,9 +123,13 @@ export class TtlLeases {
    */
   async #grant(lease: TtlLease, ttlMs: number, remaining: () => CheckedCall): Promise<boolean> {
     const { window } = lease;
+    const { etcdClock } = this.#connection;
+    const reading = etcdClock.refreshIfOld();
+    if (reading) await this.#waitFor(reading, remaining());
+    const isBehind = this.#expiryOf(0) + skewMsMax < etcdClock.earliestMs;
     for (let tries = 0; ; tries += 1) {
       const serial = this.#connection.prng.int(0, serials - 1);
-      const id = tries < idsTriedMax ? leaseIdOf(window, serial) : undefined;
+      const id = tries < idsTriedMax && !isBehind ? leaseIdOf(window, serial) : undefined;
       try {
         const grant = await grantLease(this.#connection, { ...remaining(), ttlMs }, id);
         this.#pool.granted(lease, grant);
