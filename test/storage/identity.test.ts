@@ -74,7 +74,7 @@ for (const [owner, comer, expected] of pairs) {
 test('an identity file in an unknown, newer format is rejected with RAFT_STORAGE_NEWER', (t) => {
   const directory = bootstrappedDirectory(t);
   const path = join(directory, 'identity.json');
-  writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 41'));
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 63'));
 
   t.is(claims(directory, none), 'RAFT_STORAGE_NEWER');
 });
