@@ -33,6 +33,7 @@ import type { NodeId } from '../raft/index.js';
 import type { Gauges } from '../replica/gauges.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
 import type { NodeNotice } from '../replica/node/node-notices.js';
+import { createRunningCode } from '../replica/node/running-code.js';
 import type { Access } from '../sharing/gateway/startup-record.js';
 import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
@@ -276,6 +277,7 @@ export class Assembly implements AsyncDisposable {
       calendarOffsetMs: wallClockOffsetMs,
       gateway: this.#gateway,
       inheritance,
+      runningCode: createRunningCode(Object.keys(this.options.machines)),
       capacity: this.#capacity,
       corruption: this.corruption,
       isOpening: () =>

@@ -71,6 +71,7 @@ export interface SharedParts {
   /** The worker options that pass the application's preloaded modules on to the nodes. */
   readonly inheritance?: Inheritance;
   readonly machineInputs?: NodeRecord['machineInputs'];
+  readonly runningCode?: NodeRecord['runningCode'];
   /** The log and entry sizes that the storage must support. Default: those in the options. */
   readonly capacity?: LogCapacity;
   /**
@@ -102,6 +103,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     isFirst: startsEmpty(options) && node.id === members.list.initialMembers[0],
     machines: options.machines,
     machineInputs: shared.machineInputs,
+    runningCode: shared.runningCode,
     ...(options.threads > 0 && { ownThread: { startTimeoutMs: options.startTimeoutMs } }),
     memory: node.storeMemory,
     ...gateway?.startupDataFor(node),

@@ -70,7 +70,7 @@ export class MachineHost {
   readonly version: string;
   readonly isPlaceholder: boolean;
   /** The other versions that the state machine lists in `replays`. */
-  readonly #replays: readonly string[];
+  readonly replays: readonly string[];
   /** The checksum of the results since `takeResultsChecksum`, if there were any. */
   #resultsChecksum: number | undefined;
   /** The snapshots that are being read for a checkpoint or an export. */
@@ -94,7 +94,7 @@ export class MachineHost {
     // A state machine may use these properties for something else, so ignore other types.
     this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
     const others = Array.isArray(replays) ? replays.map(String) : [];
-    this.#replays = others.filter((other) => other !== this.version);
+    this.replays = others.filter((other) => other !== this.version);
   }
 
   /**
@@ -107,7 +107,7 @@ export class MachineHost {
 
   /** Returns whether the code declares that it applies another version's commands correctly. */
   vouchesFor(version: string): boolean {
-    return this.isPlaceholder || this.#replays.includes(version);
+    return this.isPlaceholder || this.replays.includes(version);
   }
 
   /** Applies the command at the reader's position. Throws only if the command cannot be decoded. */

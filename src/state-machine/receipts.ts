@@ -10,12 +10,7 @@
 import { crc32 } from '../base/runtime/builtins.js';
 import type { LogPosition, PendingEntries, Receipt } from '../protocol/receipt.js';
 import type { MachineHost, Machines } from './machine-host.js';
-import {
-  type AppliedEntry,
-  type MachineIdentity,
-  ReplayCheck,
-  type ReplayEvidence,
-} from './replay-check.js';
+import { type MachineIdentity, ReplayCheck, type ReplayEvidence } from './replay-check.js';
 import type { MachineStamp, StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';
 
@@ -146,7 +141,7 @@ export class Receipts {
     if (!this.isChecking) return;
     // The entries of a later term have replaced whatever is left of the node's own log.
     if (entry.term > this.#start.currentTerm && entry.term === currentTerm) this.#endReplay();
-    const applied = this.#appliedEntry(entry, settings);
+    const applied = { index: entry.index, term: entry.term, settings };
     for (const { check } of this.#machines.values()) check.beginEntry(applied);
   }
 
@@ -164,7 +159,7 @@ export class Receipts {
       const { code } = identity;
       const configuration = identity.takeConfiguration();
       const made = { index, term, commands, machine: id, code, configuration, results, state: 0 };
-      const stored = check.endBatch(this.#appliedEntry(batch, settings), made);
+      const stored = check.endBatch({ index, term, settings }, made);
       if (stored === undefined) this.#unstored.push(made);
       machine.stateless = stored?.state ? undefined : made;
       this.lastCommandIndex = index;
@@ -200,9 +195,5 @@ export class Receipts {
       const at = this.#unstored.lastIndexOf(stateless);
       this.#unstored[at === -1 ? this.#unstored.length : at] = receipt;
     }
-  }
-
-  #appliedEntry({ index, term }: LogPosition, settings: StoreSettings): AppliedEntry {
-    return { index, term, settings, isOfThisRun: this.#isOfThisRun };
   }
 }

@@ -56,8 +56,6 @@ export interface ReplayEvidence {
 /** The entry that is being applied, and the settings that are in force. */
 export interface AppliedEntry extends LogPosition {
   readonly settings: StoreSettings;
-  /** Whether the entry was logged since the cluster was opened. */
-  readonly isOfThisRun: boolean;
 }
 
 /**
@@ -188,8 +186,7 @@ export class ReplayCheck {
     // This node's log may end before the stamp of the leader that first applied the entry.
     const isAppliedByOwnCode = receipts.length > 0 && receipts.every((one) => one.code === code);
     if (claimed === undefined && isAppliedByOwnCode) return 'own';
-    const isLive = entry.isOfThisRun && index > this.#lastIndex && receipts.length === 0;
-    return isLive || isPending(this.#pending, entry) ? 'new' : 'foreign';
+    return isPending(this.#pending, entry) ? 'new' : 'foreign';
   }
 
   /** Returns the code of the last leader that has replayed this entry, if any has. */

@@ -14,6 +14,7 @@ import { storageFailure } from '../../storage/storage-error.js';
 import type { IdentifiedMachine } from './machine-identity.js';
 import { checksumOfFile, pathOf } from './module-graph.js';
 import type { ReceiptPlaces } from './receipt-file.js';
+import { otherCodeError } from './running-code.js';
 
 /** The path from the state machine's directory comes first, because the application may move. */
 type ListedFile = readonly [relativePath: string, path: string, checksum: number];
@@ -32,18 +33,26 @@ const fileName = 'machines.inputs';
 export class InputsFile {
   /** The checksum of the code, which changes if any listed file does. */
   readonly code: number;
+  readonly #slot: string;
   readonly #directory: string;
+  readonly #directories: readonly string[];
   readonly #home: string;
   readonly #loaded: IdentifiedMachine;
   /** The files that this node has listed under `code`, by path. */
   readonly #listed = new Set<string>();
-  /** The files by which a new `code` differs from the earlier ones, until they are listed. */
-  #unlisted: ListedFile[] = [];
+  /** The files that define `code`, until this node has listed them too. It may outlive its peers. */
+  #unlisted: readonly ListedFile[];
   #usedCount = 0;
 
-  constructor({ own, all }: ReceiptPlaces, url: string, loaded: IdentifiedMachine) {
+  constructor(
+    { own, all }: ReceiptPlaces,
+    { slot, url }: { slot: string; url: string },
+    loaded: IdentifiedMachine,
+  ) {
     const { code: base, late } = loaded;
+    this.#slot = slot;
     this.#directory = own;
+    this.#directories = all;
     this.#home = url.startsWith('file:') ? dirname(pathOf(url)) : process.cwd();
     this.#loaded = loaded;
     const listingsIn = (directory: string): Listing[] =>
@@ -59,8 +68,9 @@ export class InputsFile {
     const isCurrent = ({ files }: Listing): boolean =>
       files.every(([name, , checksum]) => current.get(name)?.[2] === checksum);
     const byCode = Map.groupBy(listings, ({ code }) => code);
-    const [known] = byCode.entries().find(([, group]) => group.every(isCurrent)) ?? [];
-    if (known === undefined) this.#unlisted = [...current.values()];
+    const [known, group] = byCode.entries().find(([, one]) => one.every(isCurrent)) ?? [];
+    const names = group && new Set(group.flatMap(({ files }) => files.map(([name]) => name)));
+    this.#unlisted = [...current.values()].filter(([name]) => names?.has(name) ?? true);
     const parts = this.#unlisted.map(([name, , checksum]) => `${name} ${checksum}`).sort();
     this.code = known ?? (parts.length === 0 ? base : crc32(parts.join('\n'), base));
     for (const { code, files } of listingsIn(own)) {
@@ -68,18 +78,34 @@ export class InputsFile {
     }
   }
 
-  /** Lists the files that have been used since the last call. Throws `RAFT_STORAGE_FAILED`. */
+  /**
+   * Lists the files that have been used since the last call. Throws `RAFT_STORAGE_FAILED`, or
+   * `RAFT_WRONG_MACHINE` if one of them has changed since this or another node listed it.
+   */
   update(): void {
     const used = this.#loaded.late.files;
     if (used.size === this.#usedCount && this.#unlisted.length === 0) return;
-    const files = [
+    const found = [
       ...this.#unlisted,
       ...Array.from(used, ([path, sum]): ListedFile => [relative(this.#home, path), path, sum]),
-    ].filter(([name]) => !this.#listed.has(name));
+    ];
+    this.#assertUnchanged(found);
+    const files = found.filter(([name]) => !this.#listed.has(name));
     if (files.length > 0) this.#append({ base: this.#loaded.code, code: this.code, files });
     for (const [name] of files) this.#listed.add(name);
     this.#unlisted = [];
     this.#usedCount = used.size;
+  }
+
+  #assertUnchanged(found: readonly ListedFile[]): void {
+    const listings = this.#directories
+      .flatMap(readListings)
+      .filter(({ code }) => code === this.code);
+    const checksums = new Map<string, number>();
+    for (const [name, , checksum] of [...listings.flatMap(({ files }) => files), ...found]) {
+      if (checksums.getOrInsert(name, checksum) === checksum) continue;
+      throw otherCodeError(this.#slot, { isOnDisk: true });
+    }
   }
 
   #append(listing: Listing): void {

@@ -9,6 +9,7 @@ import { resolve } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { Machine } from '../../protocol/custom-machine.js';
+import { importOnNode } from './machine-module.js';
 import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.js';
 
 interface RequireEvent {
@@ -24,7 +25,7 @@ export class LateInputs {
   /** The observer whose state machine is running. */
   static #current: LateInputs | undefined;
   static #isInstalled = false;
-  static #isExported = false;
+  static #exporting: Promise<void> | undefined;
   static #env:
     | { readonly real: NodeJS.ProcessEnv; readonly watched: NodeJS.ProcessEnv }
     | undefined;
@@ -32,6 +33,8 @@ export class LateInputs {
   /** The checksums of the modules and files that have been used so far, by path. */
   readonly files: Map<string, number>;
   readonly #modules: Map<string, number>;
+  /** The files that the state machine changes whenever it loads, and that are not its code. */
+  readonly #ownFiles: ReadonlySet<string>;
   /** The calls of `require` that need not be followed again. */
   readonly #required = new Set<string>();
   /** The outermost `require` in progress, if it is followed. */
@@ -47,17 +50,22 @@ export class LateInputs {
    */
   constructor(
     url: string,
-    { isOwnThread, importsFs }: { readonly isOwnThread: boolean; readonly importsFs: boolean },
+    {
+      isOwnThread,
+      ownFiles,
+    }: { readonly isOwnThread: boolean; readonly ownFiles: readonly string[] },
   ) {
+    this.#ownFiles = new Set(ownFiles);
     this.#modules = modulesByUrl.getOrInsertComputed(url, () => new Map());
     this.files = new Map(this.#modules);
     if (isOwnThread) process.env = LateInputs.#watched(process.env);
     if (!LateInputs.#isInstalled) LateInputs.#install();
-    // This lets `import { readFileSync }` see the wrapper. It is avoided where possible, because it
-    // also publishes any mock of a built-in module, such as fake timers, beyond that mock's end.
-    if (LateInputs.#isExported || !(isOwnThread || importsFs)) return;
-    LateInputs.#isExported = true;
-    process.getBuiltinModule('node:module').syncBuiltinESMExports?.();
+  }
+
+  /** Lets `import { readFileSync }` see the wrapper. Call it once an observer exists. */
+  static observeNamedImports(): Promise<void> {
+    LateInputs.#exporting ??= syncBuiltinExports();
+    return LateInputs.#exporting;
   }
 
   /** Returns a checksum of the variables that `apply` has read since the last call, or 0. */
@@ -150,6 +158,7 @@ export class LateInputs {
     const path =
       typeof file === 'string' ? resolve(file) : file instanceof URL && pathOf(file.href);
     if (!path || this.#isInSnapshot || this.#requireDepth > 0 || this.files.has(path)) return;
+    if (this.#ownFiles.has(path)) return;
     const stats = tryOrUndefined(() => fs.statSync(path));
     // Devices and the files in /proc, which have no size, differ on every read.
     if (stats === undefined || stats.size > 0) this.files.set(path, checksumOfFile(path));
@@ -191,4 +200,24 @@ export class LateInputs {
     });
     Reflect.set(fs, 'readFileSync', read);
   }
+}
+
+/**
+ * Node.js can only update the named exports of all built-in modules at once, which would publish
+ * fake timers beyond their removal. The timer modules therefore have their current exports meanwhile.
+ */
+async function syncBuiltinExports(): Promise<void> {
+  const ids = ['node:timers', 'node:timers/promises'];
+  const namespaces = await Promise.all(ids.map(importOnNode));
+  using mocks = new DisposableStack();
+  for (const [at, id] of ids.entries()) {
+    const module = process.getBuiltinModule(id) as Record<string, unknown>;
+    for (const [name, exported] of Object.entries(namespaces[at] as object)) {
+      const current = module[name];
+      if (name === 'default' || current === exported) continue;
+      Reflect.set(module, name, exported);
+      mocks.defer(() => void Reflect.set(module, name, current));
+    }
+  }
+  process.getBuiltinModule('node:module').syncBuiltinESMExports?.();
 }

@@ -7,14 +7,14 @@
  * _configuration_ is the variables that it reads. It is kept apart because variables such as `PORT`
  * or `HOSTNAME` may differ on every start.
  */
-import { readFileSync } from 'node:fs';
+import { readFileSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { getEnvironmentData } from 'node:worker_threads';
 import { tryOrUndefined } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { LateInputs } from './late-inputs.js';
-import type { MachineInputs } from './machine-probe.js';
+import { type MachineInputs, ownFilesOf } from './machine-probe.js';
 import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.js';
 
 /** A state machine, and its identity before any late input. */
@@ -44,7 +44,8 @@ export async function identifyMachine(
   load: () => Promise<() => Machine>,
 ): Promise<IdentifiedMachine> {
   const { builtins = ['node:fs'], isPartial = true } = inputs ?? {};
-  const late = new LateInputs(url, { isOwnThread, importsFs: builtins.includes('node:fs') });
+  const late = new LateInputs(url, { isOwnThread, ownFiles: inputs ? ownFilesOf(inputs) : [] });
+  if (isOwnThread || builtins.includes('node:fs')) await LateInputs.observeNamedImports();
   using graph = isPartial ? new ModuleGraph() : undefined;
   const create = await load();
   const first = imported.getOrInsertComputed(url, () => {
@@ -67,6 +68,26 @@ export async function identifyMachine(
   const configuration =
     current === first.configuration ? current : crc32(String(current), first.configuration);
   return { ...first, machine, configuration, late };
+}
+
+/** The results of `identifyModules` on this thread, by URL. */
+const moduleCodes = new Map<string, number>();
+
+/**
+ * Identifies a state machine by its modules alone, which needs no other thread and does not slow
+ * its calls. Only a node's own thread sees all of them load.
+ */
+export async function identifyModules(
+  url: string,
+  load: () => Promise<Machine>,
+): Promise<{ machine: Machine; code: number }> {
+  using graph = new ModuleGraph();
+  const machine = await load();
+  const code = moduleCodes.getOrInsertComputed(url, () => {
+    const entry = tryOrUndefined(() => realpathSync(pathOf(url))) ?? pathOf(url);
+    return codeOf(url, { modules: graph.filesFrom([entry, pathOf(url)]), files: [] });
+  });
+  return { machine, code };
 }
 
 /** Returns the checksum of the code that this thread runs, or will run if it imports `url` now. */
@@ -116,6 +137,7 @@ function currentValue(variable: string): string | undefined {
   const name = variable.slice(variable.indexOf(':') + 1);
   const read = (): unknown => {
     if (variable.startsWith('env:')) return process.env[name];
+    if (variable.startsWith('file:')) return checksumOfFile(name);
     if (variable.startsWith('data:')) return getEnvironmentData(name);
     // The first two arguments are paths.
     return variable.startsWith('global:') ? Reflect.get(globalThis, name) : process.argv.slice(2);

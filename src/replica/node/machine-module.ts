@@ -70,11 +70,15 @@ export function checkMachine(url: string, made: unknown): Machine {
   );
 }
 
+/** Imports a module in a way that also works in the bundled node script. */
+export function importOnNode(url: string): Promise<unknown> {
+  return typeof importModule === 'function' ? importModule(url) : importUnbundled(url);
+}
+
 async function factoryOf(url: string): Promise<MachineFactory> {
   let module: MachineModule & { readonly default?: MachineModule | null };
   try {
-    const loading = typeof importModule === 'function' ? importModule(url) : importUnbundled(url);
-    module = (await loading) as typeof module;
+    module = (await importOnNode(url)) as typeof module;
   } catch (cause) {
     const { code, url: missing = url } = Object(cause);
     const isMissing = code === 'ERR_MODULE_NOT_FOUND' && missing === url;

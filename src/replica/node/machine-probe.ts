@@ -14,7 +14,10 @@ export interface MachineInputs {
   readonly modules: readonly string[];
   /** The paths of the other files that they read. */
   readonly files: readonly string[];
-  /** The variables that it reads, as `env:NAME`, `global:NAME`, `data:KEY` or `process:argv`. */
+  /**
+   * The variables that it reads, as `env:NAME`, `global:NAME`, `data:KEY` or `process:argv`. A file
+   * that it reads but also changes on every load is a variable too, as `file:PATH`.
+   */
   readonly variables: readonly string[];
   /** The built-in modules that they import, such as `node:fs`. Absent without module hooks. */
   readonly builtins?: readonly string[];
@@ -25,15 +28,24 @@ export interface MachineInputs {
 }
 
 /** Resolves to `undefined` if a new thread cannot even resolve and parse the modules. */
-export function probeMachine(
+export async function probeMachine(
   url: string,
   trial: { readonly inheritance: Inheritance; readonly timeoutMs: number },
 ): Promise<MachineInputs | undefined> {
-  return runTrial(`const url = ${JSON.stringify(url)};${probeSource}`, trial).then(
-    (inputs) => inputs as MachineInputs,
-    // If the module is at fault, the nodes report that.
-    () => undefined,
-  );
+  const probe = (): Promise<MachineInputs | undefined> =>
+    runTrial(`const url = ${JSON.stringify(url)};${probeSource}`, trial).then(
+      (inputs) => inputs as MachineInputs,
+      // If the module is at fault, the nodes report that.
+      () => undefined,
+    );
+  const first = await probe();
+  // A file that only the first load writes, such as a cache, is an input of every later load.
+  return first && ownFilesOf(first).length > 0 ? await probe() : first;
+}
+
+/** Returns the paths of the files that the state machine changes and reads on every load. */
+export function ownFilesOf({ variables }: MachineInputs): string[] {
+  return variables.filter((one) => one.startsWith('file:')).map((one) => one.slice('file:'.length));
 }
 
 /**
@@ -86,7 +98,7 @@ const probeSource = `
   const watchCalls = (kind, object, method, inputOf) => {
     const call = object[method];
     object[method] = Object.assign(function (...given) {
-      note(kind, inputOf(given[0]));
+      note(kind, inputOf(...given));
       return call.apply(this, given);
     }, call);
   };
@@ -95,6 +107,9 @@ const probeSource = `
     set: (assigned) => void (value = assigned),
   });
   const pathOf = (file) => (typeof file === 'string' ? resolve(file) : nameOf(file?.href));
+  const isRegular = (path) => {
+    try { const stats = fs.statSync(path); return stats.isFile() && stats.size > 0; } catch { return false; }
+  };
   process.env = watch('env', process.env);
   watchProperty('process', process, 'argv');
   Reflect.setPrototypeOf(globalThis, watch('global', Object.getPrototypeOf(globalThis)));
@@ -102,9 +117,27 @@ const probeSource = `
     const isSetting = enumerable && typeof value !== 'function' && ![undefined, globalThis, process].includes(value);
     if (isSetting) watchProperty('global', globalThis, name);
   }
+  // A write is compared with what was read, because other nodes may be changing the file too.
+  const [{ readFileSync }, contents, changed] = [fs, new Map(), new Set()];
+  const readPathOf = (file) => {
+    const path = pathOf(file);
+    if (loaderDepth > 0 || contents.has(path) || !isRegular(path)) return path;
+    try { contents.set(path, readFileSync(path)); } catch {}
+    return path;
+  };
+  const noteWrite = (method) => (file, data) => {
+    const path = pathOf(file);
+    const isPlain = method === 'writeFile' && (typeof data === 'string' || data instanceof Uint8Array);
+    if (!isPlain || !contents.get(path)?.equals(Buffer.from(data))) changed.add(path);
+  };
+  for (const method of ['writeFile', 'appendFile']) {
+    for (const [object, name] of [[fs, method], [fs, method + 'Sync'], [fs.promises, method]]) {
+      watchCalls('write', object, name, noteWrite(method));
+    }
+  }
   watchCalls('data', threads, 'getEnvironmentData', String);
-  for (const method of ['readFileSync', 'readFile', 'createReadStream']) watchCalls('file', fs, method, pathOf);
-  watchCalls('file', fs.promises, 'readFile', pathOf);
+  for (const method of ['readFileSync', 'readFile', 'createReadStream']) watchCalls('file', fs, method, readPathOf);
+  watchCalls('file', fs.promises, 'readFile', readPathOf);
   module.syncBuiltinESMExports?.();
 
   const uncaught = new Promise((_, reject) => process.on('uncaughtException', reject));
@@ -130,11 +163,9 @@ const probeSource = `
     await import(pathToFileURL(path) + '?probe').catch(() => {});
   }
   const own = reads.filter(([, , caller]) => modules.has(caller));
-  const isRegular = (path) => {
-    try { const stats = fs.statSync(path); return stats.isFile() && stats.size > 0; } catch { return false; }
-  };
-  const files = own.filter(([kind, path]) => kind === 'file' && isRegular(path)).map(([, path]) => path);
-  const variables = own.filter(([kind]) => kind !== 'file').map(([kind, name]) => kind + ':' + name);
+  const isVariable = ([kind, path]) => kind !== 'file' || changed.has(path);
+  const files = own.filter((read) => !isVariable(read) && isRegular(read[1])).map(([, path]) => path);
+  const variables = own.filter(isVariable).map(([kind, name]) => kind + ':' + name);
   return {
     modules: [...modules], files: [...new Set(files)], variables: [...new Set(variables)],
     builtins: module.registerHooks && [...builtins], isPartial,

@@ -10,12 +10,10 @@ import type { ActorContext } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
 import type { MemberTable } from '../../base/memory/member-table.js';
-import { MachineHost } from '../../state-machine/machine-host.js';
 import { bootReplica, type Incarnation } from '../boot.js';
 import type { Exchange } from '../channel.js';
 import { bootWithInputLog, type LoggedReplica } from '../input-log/logged-boot.js';
-import { isAbsentMachine } from './absent-machine.js';
-import { type Machines, receiptStoreOf } from './node-machines.js';
+import { hostMachines, type Machines } from './node-machines.js';
 import type { ClusterHandlers, NodeNotice } from './node-notices.js';
 import type { NodeRecord } from './node-record.js';
 import type { OpenedStorage } from './node-storage.js';
@@ -43,10 +41,6 @@ export function bootNode(
     wake: (to) => context.space.ring(to),
     hasFaults: () => context.space.isWaiting(supervisorId),
   };
-  const hosts = Array.from(machines, ([slot, { machine }]) => {
-    const isPlaceholder = isAbsentMachine(data.machines[slot] ?? '');
-    return [slot, new MachineHost(machine, { isPlaceholder })] as const;
-  });
   const notifySupervisor = (notice: NodeNotice): void => {
     context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
   };
@@ -66,8 +60,7 @@ export function bootNode(
     onUnversioned: (slot) => notifySupervisor({ kind: 'unversioned', slot }),
     onDurable: () => context.wake(),
     onSpaceFreed,
-    machines: new Map(hosts),
-    receipts: receipts && receiptStoreOf(data, machines, receipts),
+    ...hostMachines(data, machines, receipts),
     memory: data.memory,
   };
   const { recordTo } = data;

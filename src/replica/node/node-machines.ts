@@ -1,25 +1,36 @@
 /**
- * Loads the custom state machines of a node. If the node has a data directory, this also identifies
- * their code, and connects them to the files by which a replay is checked.
+ * Loads the custom state machines of a node, and identifies their code. If the node has a data
+ * directory, this also connects them to the files by which a replay is checked.
  */
+import { tryOrUndefined } from '../../base/errors.js';
 import type { Machine } from '../../protocol/custom-machine.js';
+import { MachineHost } from '../../state-machine/machine-host.js';
 import type { ReceiptStore } from '../../state-machine/receipts.js';
 import type { MachineIdentity } from '../../state-machine/replay-check.js';
+import { isAbsentMachine } from './absent-machine.js';
 import { InputsFile } from './inputs-file.js';
-import { type IdentifiedMachine, identifyMachine } from './machine-identity.js';
+import { type IdentifiedMachine, identifyMachine, identifyModules } from './machine-identity.js';
 import { loadMachine, loadMachineFactory } from './machine-module.js';
 import { type MachineInputs, probeMachine } from './machine-probe.js';
 import type { NodeRecord } from './node-record.js';
 import type { ReceiptFile } from './receipt-file.js';
+import { admitCode, otherCodeError } from './running-code.js';
 
 /** The custom state machines of a node, by slot (the key under which each is registered). */
-export type Machines = ReadonlyMap<string, { readonly machine: Machine } | IdentifiedMachine>;
+export type Machines = ReadonlyMap<
+  string,
+  { readonly machine: Machine; readonly code?: number } | IdentifiedMachine
+>;
 
 /** Rejects with `RAFT_MACHINE_FAILED`. */
 export async function loadMachines(record: NodeRecord, incarnation: number): Promise<Machines> {
   const { machines, storage, ownThread } = record;
   const isIdentified = storage.kind === 'file' && storage.receipts !== undefined;
   const loading = Object.entries(machines).map(async ([slot, url]) => {
+    // The application's thread imports a module only once, so its nodes have the same code.
+    if (storage.kind === 'memory' && ownThread !== undefined) {
+      return [slot, await identifyModules(url, () => loadMachine(url))] as const;
+    }
     if (!isIdentified) return [slot, { machine: await loadMachine(url) }] as const;
     const inputs = await inputsOf(url, record, incarnation);
     const found = { inputs, isOwnThread: ownThread !== undefined };
@@ -48,26 +59,44 @@ async function inputsOf(
   return inputs;
 }
 
-export function receiptStoreOf(
-  { machines: urls }: NodeRecord,
+/**
+ * Prepares the loaded state machines for the replica. Throws `RAFT_WRONG_MACHINE` if the other
+ * nodes run other code.
+ */
+export function hostMachines(
+  { machines: urls, runningCode }: NodeRecord,
   machines: Machines,
-  file: ReceiptFile,
-): ReceiptStore {
+  file: ReceiptFile | undefined,
+): { machines: Map<string, MachineHost>; receipts: ReceiptStore | undefined } {
+  const hosts = new Map<string, MachineHost>();
   const inputsFiles: InputsFile[] = [];
   const identities = new Map<string, MachineIdentity>();
-  for (const [slot, loaded] of machines as ReadonlyMap<string, IdentifiedMachine>) {
-    const { format8Code, isPartial, configuration, late } = loaded;
-    const inputs = new InputsFile(file.places, urls[slot] as string, loaded);
-    const takeConfiguration = (): number => (configuration ^ late.takeVariables()) >>> 0;
-    inputsFiles.push(inputs);
-    identities.set(slot, { code: inputs.code, format8Code, isPartial, takeConfiguration });
+  for (const [slot, loaded] of machines) {
+    const url = urls[slot] as string;
+    const host = new MachineHost(loaded.machine, { isPlaceholder: isAbsentMachine(url) });
+    hosts.set(slot, host);
+    let { code } = loaded;
+    if (file !== undefined && 'late' in loaded) {
+      const { format8Code, isPartial, configuration, late } = loaded;
+      const inputs = new InputsFile(file.places, { slot, url }, loaded);
+      const takeConfiguration = (): number => (configuration ^ late.takeVariables()) >>> 0;
+      code = inputs.code;
+      inputsFiles.push(inputs);
+      identities.set(slot, { code, format8Code, isPartial, takeConfiguration });
+    }
+    const cells = runningCode?.[slot];
+    if (cells === undefined || code === undefined || admitCode(cells, host, code)) continue;
+    throw otherCodeError(slot, { isOnDisk: file !== undefined });
   }
-  return {
+  // A failure is reported by the next update, which precedes any response.
+  for (const inputs of inputsFiles) tryOrUndefined(() => inputs.update());
+  const receipts: ReceiptStore | undefined = file && {
     identities,
     read: () => file.read(),
-    write: (receipts, pending) => {
+    write: (made, pending) => {
       for (const inputs of inputsFiles) inputs.update();
-      file.write(receipts, pending);
+      file.write(made, pending);
     },
   };
+  return { machines: hosts, receipts };
 }

@@ -12,6 +12,7 @@ import type { ReplicaRecord } from '../boot.js';
 import type { InputLogDestination } from '../input-log/logged-boot.js';
 import type { MachineInputs } from './machine-probe.js';
 import type { StorageRecord } from './node-storage.js';
+import type { RunningCode } from './running-code.js';
 
 /** The options of the replica and of its storage, plus what the node needs to run on a thread. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {
@@ -46,6 +47,8 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
    * Absent if the node's thread starts later.
    */
   readonly machineInputs?: Readonly<Record<string, MachineInputs | undefined>> | undefined;
+  /** The code that the cluster's nodes run. Default: a node accepts any code. */
+  readonly runningCode?: RunningCode | undefined;
   /** Present if the node's thread runs nothing but nodes, and absent on the application's thread. */
   readonly ownThread?: { readonly startTimeoutMs: number };
   /**

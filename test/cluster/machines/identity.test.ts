@@ -3,15 +3,23 @@
  * after a crash it opens if and only if its identity is the same. Each release is in another folder.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 import { hangMs } from '../../support/hang.js';
-import { crash, deploy, large, type Release, refusal, totalOf } from './fixtures/till.js';
+import {
+  type Code,
+  crash,
+  deploy,
+  large,
+  type Release,
+  refusal,
+  totalOf,
+} from './fixtures/till.js';
 
 interface Dependency {
   /** The module that exports `fee`. If that is an object, `apply` calls its `valueOf`. */
@@ -199,34 +207,56 @@ test.serial(
   },
 );
 
-test.serial(
-  'a node that restarts after a deployment has the identity of the new code @slow',
-  async (t) => {
-    const dataDir = directoryOf(t);
-    const link = join(directoryOf(t), 'current');
-    const activate = (cents: number): Release => {
-      const release = releaseOf(t, dataDir, dependencies['a JSON module'] as Dependency, cents);
-      rmSync(link, { force: true });
-      symlinkSync(fileURLToPath(new URL('.', release.stateMachine)), link, 'junction');
-      return {
-        ...release,
-        stateMachine: pathToFileURL(join(link, 'till.mjs')),
-        threads: undefined,
-      };
-    };
-    {
-      await using cluster = await createCluster(activate(0));
-      activate(5);
-      await cluster.crash('n1', { restart: false });
-      await cluster.restart('n1');
-      await cluster.submit(300);
-      await cluster.crash('n1', { restart: false });
-    }
+const ownFiles: Record<string, string> = {
+  'appends to': "fs.appendFileSync(file, '.'); fs.readFileSync(file);",
+  overwrites: 'fs.writeFileSync(file, String(process.pid)); fs.readFileSync(file);',
+  'counts in':
+    'fs.writeFileSync(file, String(Number(fs.existsSync(file) && fs.readFileSync(file)) + 1));',
+  'creates once':
+    "if (!fs.existsSync(file)) fs.writeFileSync(file, 'cache'); fs.readFileSync(file);",
+};
+const withFile = "import * as fs from 'node:fs'; const file = new URL('own', import.meta.url);";
+for (const [title, code] of Object.entries(ownFiles)) {
+  test.serial(
+    `a module that ${title} a file and reads it is unchanged after a crash @slow`,
+    (t) => {
+      const imported = `${withFile} ${code} export const fee = 0;`;
+      const release = { ...deploy(t, directoryOf(t), { ...large, imported }), threads: 3 };
+      const totals = [0, 1].map((step) =>
+        outputOf(
+          release,
+          `const cluster = await createCluster(options).catch(({ code }) => end(code));
+        if (${step} === 0) await cluster.submit(300);
+        await cluster.restart('followers');
+        end(await cluster.query(null));`,
+        ),
+      );
 
-    await t.throwsAsync(totalOf(activate(0)), refusal);
-    t.is(await totalOf(activate(5)), 295);
-  },
-);
+      t.deepEqual(totals, ['300', '300']);
+    },
+  );
+}
+
+const rewrites: Record<string, readonly [written: string, shape: Code]> = {
+  'as it was is code': ['fee', large],
+  'with other contents is configuration': ["fee + ' ' + Math.random()", {}],
+};
+for (const [title, [written, shape]] of Object.entries(rewrites)) {
+  test.serial(`a file that a module reads and writes back ${title} @slow`, async (t) => {
+    const dataDir = directoryOf(t);
+    const imported = `${withFile} export const fee = parseInt(fs.readFileSync(file));
+      fs.writeFileSync(file, String(${written}));`;
+    const withFee = (cents: number): Release => {
+      const release = deploy(t, dataDir, { ...shape, imported });
+      writeFileSync(new URL('own', release.stateMachine), String(cents));
+      return { ...release, size: 1 };
+    };
+    await crash(withFee(0));
+
+    await t.throwsAsync(totalOf(withFee(5)), refusal);
+    t.is(await totalOf(withFee(0)), 300);
+  });
+}
 
 test.serial('a temporary file that snapshot() reads is not part of the code @slow', async (t) => {
   const path = JSON.stringify(join(directoryOf(t), 'export'));
@@ -275,14 +305,15 @@ for (const [title, { imported, change }] of Object.entries(variables)) {
 
 test.serial('fake timers that are active while a store opens can be removed again @slow', (t) => {
   const output = outputOf(
-    { ...deploy(t, directoryOf(t), {}), size: 1 },
+    { ...deploy(t, directoryOf(t), { imported: `${withFile} export const fee = 0;` }), size: 1 },
     `import { mock } from 'node:test';
     import { setTimeout } from 'node:timers/promises';
     const real = setTimeout;
     mock.timers.enable({ apis: ['setTimeout'] });
     await createCluster(options);
+    const isFake = process.getBuiltinModule('node:timers/promises').setTimeout !== real;
     mock.timers.reset();
-    end(setTimeout === real);`,
+    end(isFake && setTimeout === real);`,
   );
 
   t.is(output, 'true');
