@@ -61,7 +61,8 @@ export function ownFilesOf({ variables }: MachineInputs): string[] {
 const probeSource = `
   const [fs, module, threads, { fileURLToPath, pathToFileURL }, { resolve }, { getCallSites }] =
     ['fs', 'module', 'worker_threads', 'url', 'path', 'util'].map((name) => process.getBuiltinModule('node:' + name));
-  const { cache } = module.createRequire(process.execPath);
+  const loader = module.createRequire(process.execPath);
+  const { cache } = loader;
   const preloaded = new Set(Object.keys(cache));
   const [modules, builtins, loaded, reads] = [new Set(), new Set(), new Set(), []];
   const nameOf = (name) => (name?.startsWith('file:') ? fileURLToPath(name) : name);
@@ -151,7 +152,7 @@ const probeSource = `
     isPartial = true;
   }
   if (module.registerHooks === undefined) {
-    modules.add(nameOf(import.meta.resolve(url)));
+    modules.add(url.startsWith('file:') ? loader.resolve(nameOf(url)) : url);
     for (const path of Object.keys(cache)) {
       if (!preloaded.has(path) && !/^(data|blob|node|bun):/.test(path)) modules.add(path);
     }

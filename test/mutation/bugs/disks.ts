@@ -114,6 +114,8 @@ export const disks: readonly Mutant[] = [
         find: "isClaimed ? 'corrupt' : 'torn'",
         replace: "'torn'",
       },
+      // The synced offset in the segment's header would reveal the truncation.
+      { file: 'storage/wal/wal-recovery.js', find: 'end.offset < syncedEnd', replace: 'false' },
     ],
   },
   {
