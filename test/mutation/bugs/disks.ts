@@ -199,7 +199,7 @@ export const disks: readonly Mutant[] = [
     title:
       'old snapshots are deleted before the log durably records the snapshot that replaces them',
     seen: 'rabbitmq/ra #619; PySyncObj #197',
-    scenario: powerAfterSnapshot,
+    scenario: { ...powerAfterSnapshot, seed: 11 },
     edits: [
       {
         file: 'storage/file-storage.js',
