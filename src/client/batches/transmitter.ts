@@ -157,7 +157,9 @@ export class Transmitter {
     const intervalMs = Math.min(resendMs, resendTimeoutMsMax(batch));
     const isSilent = backlog.isSilent(nowMs, intervalMs);
     if (isSilent && backlog.takeProbe(nowMs, intervalMs)) return true;
-    batch.outbox.lastFailure = { nodeId, reason: isSilent ? 'silent' : 'behind' };
+    // Silence says less than a known failure, such as a full ring buffer.
+    if (isSilent) batch.outbox.lastFailure ??= { nodeId, reason: 'silent' };
+    else batch.outbox.lastFailure = { nodeId, reason: 'behind' };
     return false;
   }
 
