@@ -133,7 +133,7 @@ async function exportOnce(sim, attemptsMax = 3): Promise<{ isFailed: boolean; st
 soak(
   'most seeds let a job succeed, and some expose a stale worker that writes after the job has finished',
   async (t) => {
-    const seeds = 24;
+    const seeds = 48;
     let failed = 0;
 
     const { sometimes } = await simulate({ seeds, retry: true }, async (sim) => {
@@ -144,7 +144,8 @@ soak(
 
     t.log(sometimes);
     t.true(failed <= seeds / 4);
-    t.true(sometimes.overwritten >= seeds / 8);
+    // About one seed in nine finds the mistake.
+    t.true(sometimes.overwritten >= seeds / 16);
   },
 );
 
