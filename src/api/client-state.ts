@@ -4,16 +4,16 @@
  * a store object that can be closed separately from the client's other handles.
  */
 import type { Clock } from '../base/time/clock.js';
-import { Contention } from './contention.js';
 import { type EngineLimits, engineLimits } from './engine-limits.js';
-import { KeyLocks } from './key-locks.js';
 import { type MethodOptions, type MethodSettings, methodOptions } from './method-options.js';
 import { NestedLocks } from './nested-locks.js';
 import { OutsideCalls } from './outside-calls.js';
 import type { ReadBudget } from './read-budget.js';
 import type { StoreInfo } from './store.js';
 import { newInfo } from './store-info.js';
-import { WorkDelays } from './transaction-work.js';
+import { Contention } from './transactions/contention.js';
+import { KeyLocks } from './transactions/key-locks.js';
+import { WorkDelays } from './transactions/pending-calls.js';
 import type { WriteLimits } from './write-limits.js';
 
 /** The settings and capabilities that an engine passes to `StoreMethods`. */

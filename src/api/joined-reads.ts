@@ -10,12 +10,12 @@
  */
 import { isRaftError } from '../base/errors.js';
 import { describe, optionError } from '../base/options/options.js';
-import { type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes, spanOf } from './key-range.js';
 import type { Page, PageQuery } from './operation.js';
-import { fetchKey, observeLatest, type RunOwner } from './run-engine.js';
-import type { RangeGuard } from './transaction-range.js';
-import type { Write } from './transaction-writes.js';
+import { type Observation, observationOf } from './transactions/key-locks.js';
+import type { RangeGuard } from './transactions/range.js';
+import { fetchKey, observeLatest, type RunOwner } from './transactions/run-engine.js';
+import type { Write } from './transactions/writes.js';
 
 /** The part of a `TransactionRun` that the reads join. */
 interface JoinedRun {

@@ -28,11 +28,11 @@ import type { Clock } from '../base/time/clock.js';
 import { onAbort } from '../base/time/on-abort.js';
 import type { Activity, RunningTransaction, WriteGate } from './activity.js';
 import type { WriteCall } from './call-options.js';
-import type { KeyLocks } from './key-locks.js';
 import { keyText } from './key-range.js';
 import { awaiting, enclosing, Nesting, runAs, thread } from './nesting.js';
 import type { Page, PageQuery, StoreOperation } from './operation.js';
 import type { Key, Lock } from './store.js';
+import type { KeyLocks } from './transactions/key-locks.js';
 import { footprintOf } from './writes/write.js';
 
 export interface OutsideParts {

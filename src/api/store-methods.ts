@@ -25,8 +25,6 @@ import {
   remainderOf,
 } from './call-options.js';
 import { type Common, commonOf, type EngineOptions } from './client-state.js';
-import { Deadlines } from './deadlines.js';
-import type { Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 import { byPage, type PagedEntries, withoutValues } from './optional-access.js';
@@ -44,7 +42,9 @@ import type {
   Watch,
 } from './store.js';
 import { deferError, orRejected } from './store-errors.js';
-import { runTransaction, type TransactionEngine } from './transaction.js';
+import { Deadlines } from './transactions/deadlines.js';
+import type { Observation } from './transactions/key-locks.js';
+import { runTransaction, type TransactionEngine } from './transactions/transaction.js';
 import { withLock } from './with-lock.js';
 import type { CalledWrite } from './writes/called-write.js';
 import { KeyWrites } from './writes/key-writes.js';

@@ -27,7 +27,6 @@
 import { inspect } from 'node:util';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
-import type { Observation } from '../api/key-locks.js';
 import { watchedSpanOf } from '../api/key-range.js';
 import type { Page, PageQuery } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
@@ -35,6 +34,7 @@ import type * as api from '../api/store.js';
 import type { Key, KeyRange, Watch } from '../api/store.js';
 import { presumedDead, rejectSoon, stopped, tryGet } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
+import type { Observation } from '../api/transactions/key-locks.js';
 import type { CalledWrite } from '../api/writes/called-write.js';
 import type { Outcome } from '../api/writes/write.js';
 import type { StoreSize } from '../base/memory/size-board.js';

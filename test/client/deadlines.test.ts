@@ -3,7 +3,7 @@
  * Each call has a deadline, which is disposed when the call finishes.
  */
 import test from 'ava';
-import { Deadlines } from '../../src/api/deadlines.js';
+import { Deadlines } from '../../src/api/transactions/deadlines.js';
 import { Interruption } from '../../src/base/time/interruption.js';
 import { VirtualTime } from '../../src/lab/sim/virtual-time.js';
 

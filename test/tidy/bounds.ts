@@ -115,7 +115,7 @@ export const fixed = {
   ],
   'It counts tries or repeats, and is no size.': [
     'features/cache/loads/store-waits periodsMax',
-    'api/contention lossesMax',
+    'api/transactions/contention lossesMax',
     'client/batches/resend-timeout attemptsMax',
     'client/routing/failure-board triesMax',
     'cluster/membership/member-changes nameTriesMax',

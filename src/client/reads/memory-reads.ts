@@ -14,10 +14,10 @@
 
 import type { CheckedRead } from '../../api/call-options.js';
 import type { Codec } from '../../api/codec.js';
-import { type Observation, observationOf } from '../../api/key-locks.js';
 import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
 import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
+import { type Observation, observationOf } from '../../api/transactions/key-locks.js';
 import { isThenable } from '../../base/runtime/promises.js';
 import { bufferCopyOf } from '../../protocol/bytes.js';
 import { leaseName } from '../../protocol/entry.js';

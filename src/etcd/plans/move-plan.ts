@@ -10,10 +10,10 @@
  */
 
 import { remainderOf, type WriteCall } from '../../api/call-options.js';
-import { Contender } from '../../api/contention.js';
 import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/operation.js';
 import type { StoreEntry } from '../../api/store.js';
+import { Contender } from '../../api/transactions/contention.js';
 import { bytesOfWrite } from '../../api/write-limits.js';
 import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
 import { movedValue } from '../../api/writes/move.js';

@@ -11,11 +11,11 @@
  *      └──────────────────────────────────┘
  */
 import { remainderOf, type WriteCall } from '../../api/call-options.js';
-import { Contender } from '../../api/contention.js';
 import { keyText, spanOfKey } from '../../api/key-range.js';
 import type { KeySpan, Page, RawEntry, StoreOperation } from '../../api/operation.js';
 import { oneEntry } from '../../api/pages.js';
 import type { StoreEntry } from '../../api/store.js';
+import { Contender } from '../../api/transactions/contention.js';
 import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.js';
 import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
 import type { IdempotentCall } from '../../api/writes/once.js';

@@ -9,8 +9,8 @@
 import type { CheckedRange, ReadCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
 import type { Page, PageQuery } from '../../api/operation.js';
-import type { InTransaction } from '../../api/run-engine.js';
 import { compacted } from '../../api/store-errors.js';
+import type { InTransaction } from '../../api/transactions/run-engine.js';
 import type { Connection } from '../connection/connection.js';
 import { type EntryDecoding, entryOf, keyOnlyEntryOf } from '../entry.js';
 import { etcdErrorIn } from '../failure.js';

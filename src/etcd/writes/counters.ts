@@ -4,11 +4,11 @@
  * etcd has no increment operation, so the write reads each counter and stores the sum on the
  * condition that the key is unchanged. It loses if another client writes first, and `Writer` then
  * retries with the new values. Under contention, clients back off and take turns so that none
- * starves (`api/contention.ts`).
+ * starves (`api/transactions/contention.ts`).
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import { Contender, type Contention } from '../../api/contention.js';
 import { keyText } from '../../api/key-range.js';
+import { Contender, type Contention } from '../../api/transactions/contention.js';
 import type { Connection } from '../connection/connection.js';
 import type { Counter, EtcdOperation, OperationOf } from '../connection/transaction-parts.js';
 import { type KeySpace, nameOf } from '../key-space.js';

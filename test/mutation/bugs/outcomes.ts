@@ -56,7 +56,7 @@ export const outcomes: readonly Mutant[] = [
     scenario: thrownInLine,
     edits: [
       {
-        file: 'api/transaction.js',
+        file: 'api/transactions/transaction.js',
         find: 'if (writes.size > 0)\n            this.#write = request;',
         replace: 'this.#write = request;',
       },
@@ -67,7 +67,7 @@ export const outcomes: readonly Mutant[] = [
     pitfall: 50,
     title: 'a transaction whose callback throws still commits the writes made before the error',
     seen: 'any transaction without rollback',
-    edits: [{ file: 'api/transaction.js', find: 'run.writes.clear();', replace: ';' }],
+    edits: [{ file: 'api/transactions/transaction.js', find: 'run.writes.clear();', replace: ';' }],
   },
   {
     id: 'outcome-of-the-thrown',
@@ -78,7 +78,7 @@ export const outcomes: readonly Mutant[] = [
     seen: release,
     edits: [
       {
-        file: 'api/transaction.js',
+        file: 'api/transactions/transaction.js',
         find: "outcomeClaimedBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
         replace: 'reason',
       },

@@ -13,7 +13,7 @@ const commit = editOf('state-machine/commands/commit.js');
 const keys = editOf('state-machine/commands/key-commands.js');
 const sender = editOf('client/writes/commit-sender.js');
 const once = editOf('api/writes/once.js');
-const writes = editOf('api/transaction-writes.js');
+const writes = editOf('api/transactions/writes.js');
 
 /** Responses to the first client are lost until other clients have evicted its session. */
 const forgotten: Scenario = {
@@ -75,7 +75,7 @@ export const safeCalls: readonly Mutant[] = [
       'a transaction commits without checking that its idempotency key (`once`) is still unused',
     seen: 'any system that checks and stores an idempotency key in separate steps',
     edits: [
-      editOf('api/transaction.js')(
+      editOf('api/transactions/transaction.js')(
         'const write = writes.get(name);',
         'const write = writes.get(name); if (write?.ttlMs === 86_400_000) continue;',
       ),
@@ -163,7 +163,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'range-misses-own-write',
     title: "a range read in a transaction does not see the transaction's own earlier writes",
     seen: design,
-    edits: [editOf('api/transaction-range.js')('Array.from(writes)', '[]')],
+    edits: [editOf('api/transactions/range.js')('Array.from(writes)', '[]')],
   },
   {
     id: 'increment-lost-in-transaction',

@@ -116,7 +116,7 @@ export const store: readonly Mutant[] = [
       },
       // Without this edit, a transaction detects the bug and retries its reads forever.
       {
-        file: 'api/run-reader.js',
+        file: 'api/transactions/run-reader.js',
         find: 'if (this.narrowTo(observation))',
         replace: 'if (this.narrowTo(observation) || seen)',
       },

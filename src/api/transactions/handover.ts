@@ -7,8 +7,8 @@
  * later ones. An interrupted transaction therefore rejects at once, but keeps its locks until its
  * commit has finished.
  */
-import type { Clock } from '../base/time/clock.js';
-import type { WriteCall } from './call-options.js';
+import type { Clock } from '../../base/time/clock.js';
+import type { WriteCall } from '../call-options.js';
 import { holdMsMax, type KeyLocker } from './key-locks.js';
 
 export class Handover {

@@ -3,11 +3,11 @@
  * `mergeWrites` merges each new write with the earlier write to that key. `valueAfter` computes the
  * value that the transaction's own reads see.
  */
-import { exactSum, exactSumOf } from '../protocol/number.js';
-import { type Codec, codecs } from './codec.js';
-import { keyText } from './key-range.js';
-import type { StoreOperation } from './operation.js';
-import { notANumber } from './store-errors.js';
+import { exactSum, exactSumOf } from '../../protocol/number.js';
+import { type Codec, codecs } from '../codec.js';
+import { keyText } from '../key-range.js';
+import type { StoreOperation } from '../operation.js';
+import { notANumber } from '../store-errors.js';
 
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 

@@ -10,21 +10,30 @@
  *                         └── with the current values ────┘
  *
  * Two mechanisms reduce conflicts, and neither is needed for correctness. In-memory key locks order
- * the transactions of one client (`transaction-locks.ts`), and backoff makes different clients take
+ * the transactions of one client (`locking.ts`), and backoff makes different clients take
  * turns (`contention.ts`).
  */
 
-import { bugError, isRaftError, type RaftError } from '../base/errors.js';
-import { callback, checkOption, optionError } from '../base/options/options.js';
-import { isThenable } from '../base/runtime/promises.js';
-import { Interruption } from '../base/time/interruption.js';
-import type { CheckedTransaction, WriteCall } from './call-options.js';
+import { bugError, isRaftError, type RaftError } from '../../base/errors.js';
+import { callback, checkOption, optionError } from '../../base/options/options.js';
+import { isThenable } from '../../base/runtime/promises.js';
+import { Interruption } from '../../base/time/interruption.js';
+import type { CheckedTransaction, WriteCall } from '../call-options.js';
+import { keyBytes } from '../key-range.js';
+import type { Runner } from '../nesting.js';
+import type { StoreOperation } from '../operation.js';
+import type { Transaction, TransactionOptions } from '../store.js';
+import { rejectSoon } from '../store-errors.js';
+import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from '../write-outcome.js';
+import { IdempotentCall } from '../writes/once.js';
+import type { Outcome } from '../writes/write.js';
 import { Contender, type Contention } from './contention.js';
 import type { Deadlines } from './deadlines.js';
+import { Handover } from './handover.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
-import { keyBytes } from './key-range.js';
-import type { Runner } from './nesting.js';
-import type { StoreOperation } from './operation.js';
+import { missingLocks, newerIn, newerThan, publishReads, publishWrites } from './locking.js';
+import { guardsOf, type RangeGuard } from './range.js';
+import { TransactionRun } from './run.js';
 import {
   observeLatest,
   type RunEngine,
@@ -32,22 +41,7 @@ import {
   type RunOwner,
   tooMany,
 } from './run-engine.js';
-import type { Transaction, TransactionOptions } from './store.js';
-import { rejectSoon } from './store-errors.js';
-import { Handover } from './transaction-handover.js';
-import {
-  missingLocks,
-  newerIn,
-  newerThan,
-  publishReads,
-  publishWrites,
-} from './transaction-locks.js';
-import { guardsOf, type RangeGuard } from './transaction-range.js';
-import { TransactionRun } from './transaction-run.js';
-import { Progress } from './transaction-timeout.js';
-import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';
-import { IdempotentCall } from './writes/once.js';
-import type { Outcome } from './writes/write.js';
+import { Progress } from './timeout.js';
 
 /** What a transaction needs from its store. */
 export interface TransactionEngine extends RunEngine {

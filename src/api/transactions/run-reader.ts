@@ -13,14 +13,14 @@
  * transaction (`key-locks.ts`), if the value's interval overlaps the run's. It is not known how
  * long a range has been unchanged, so a range read narrows the interval to a single revision.
  */
-import { isRaftError } from '../base/errors.js';
-import type { CheckedCall, ReadCall } from './call-options.js';
+import { isRaftError } from '../../base/errors.js';
+import type { CheckedCall, ReadCall } from '../call-options.js';
+import { keyBytes } from '../key-range.js';
+import type { Page, PageQuery } from '../operation.js';
+import type { Hold } from '../pages.js';
+import type { Value } from '../store.js';
 import type { KeyLocker, Observation } from './key-locks.js';
-import { keyBytes } from './key-range.js';
-import type { Page, PageQuery } from './operation.js';
-import type { Hold } from './pages.js';
 import { fetchKey, type RunEngine, type RunHints, type RunOwner } from './run-engine.js';
-import type { Value } from './store.js';
 
 export class RunReader {
   /**

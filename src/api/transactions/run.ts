@@ -5,25 +5,21 @@
  * `run-engine.ts` defines what a run needs from its store.
  */
 
-import { isRaftError, type RaftError } from '../base/errors.js';
-import { anyList, checkOption, optionError, rejectExtraOptions } from '../base/options/options.js';
-import { incrementAmount } from './atomic.js';
-import type { CheckedCall } from './call-options.js';
-import { checkValue } from './codec.js';
-import { JoinedReads } from './joined-reads.js';
-import type { KeyLocker, Observation } from './key-locks.js';
-import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
-import type { Page, PageQuery } from './operation.js';
-import { optionalRead, optionalWrite } from './optional-access.js';
-import { pagesOf, type ReadPage } from './pages.js';
+import { isRaftError, type RaftError } from '../../base/errors.js';
 import {
-  observeLatest,
-  type RunEngine,
-  type RunHints,
-  type RunOwner,
-  tooMany,
-} from './run-engine.js';
-import { RunReader } from './run-reader.js';
+  anyList,
+  checkOption,
+  optionError,
+  rejectExtraOptions,
+} from '../../base/options/options.js';
+import { incrementAmount } from '../atomic.js';
+import type { CheckedCall } from '../call-options.js';
+import { checkValue } from '../codec.js';
+import { JoinedReads } from '../joined-reads.js';
+import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from '../key-range.js';
+import type { Page, PageQuery } from '../operation.js';
+import { optionalRead, optionalWrite } from '../optional-access.js';
+import { pagesOf, type ReadPage } from '../pages.js';
 import type {
   ExpiryOptions,
   IncrementOptions,
@@ -34,19 +30,22 @@ import type {
   TransactionRange,
   TransactionRangeOptions,
   Value,
-} from './store.js';
-import { deferError, rejectSoon } from './store-errors.js';
-import { decodeAt } from './stored-value.js';
+} from '../store.js';
+import { deferError, rejectSoon } from '../store-errors.js';
+import { decodeAt } from '../stored-value.js';
+import { bytesOfWrite, tooLarge } from '../write-limits.js';
+import type { KeyLocker, Observation } from './key-locks.js';
+import { PendingWork } from './pending-calls.js';
+import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.js';
 import {
-  lockOfRange,
-  type MergedKey,
-  type RangeQuery,
-  RangeRead,
-  rangeQueryOf,
-} from './transaction-range.js';
-import { PendingWork } from './transaction-work.js';
-import { mergeWrites, valueAfter, type Write } from './transaction-writes.js';
-import { bytesOfWrite, tooLarge } from './write-limits.js';
+  observeLatest,
+  type RunEngine,
+  type RunHints,
+  type RunOwner,
+  tooMany,
+} from './run-engine.js';
+import { RunReader } from './run-reader.js';
+import { mergeWrites, valueAfter, type Write } from './writes.js';
 
 const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
 

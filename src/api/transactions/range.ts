@@ -11,9 +11,9 @@
  *     callback   a   b       d           the callback stops here
  *     guard    |-------------|           3 stored keys, none of them set after the revision
  */
-import { checkOption, flag, group, integer, optionError } from '../base/options/options.js';
-import { bufferOf } from '../protocol/bytes.js';
-import { isOnceKey } from '../protocol/once-keys.js';
+import { checkOption, flag, group, integer, optionError } from '../../base/options/options.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { isOnceKey } from '../../protocol/once-keys.js';
 import {
   anyKey,
   fieldsOfRange,
@@ -21,9 +21,9 @@ import {
   keyBytes,
   spanOf,
   spanOfRange,
-} from './key-range.js';
-import type { KeySpan, Page, RawEntry, StoreOperation } from './operation.js';
-import { keyOfWrite, type Write } from './transaction-writes.js';
+} from '../key-range.js';
+import type { KeySpan, Page, RawEntry, StoreOperation } from '../operation.js';
+import { keyOfWrite, type Write } from './writes.js';
 
 export type RangeGuard = Extract<StoreOperation, { readonly kind: 'range' }>;
 

@@ -3,9 +3,9 @@
  * that the commit waits for those that the callback did not await. These are reads through `tx`, as
  * in `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and calls that take `{ tx }`.
  */
-import { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
-import { isThenable } from '../base/runtime/promises.js';
-import { awaiting, enclosing, thread } from './nesting.js';
+import { MicrotaskDelay } from '../../base/runtime/microtask-delay.js';
+import { isThenable } from '../../base/runtime/promises.js';
+import { awaiting, enclosing, thread } from '../nesting.js';
 
 /**
  * How many microtasks must pass without a call on `tx` before the run is complete. The result of a

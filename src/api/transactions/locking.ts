@@ -10,12 +10,12 @@
  * publishes the written values too. If another transaction has published a newer value than the run
  * has read, the run's commit is certain to fail.
  */
-import type { Codec } from './codec.js';
+import type { Codec } from '../codec.js';
+import { anyKey, keyBytes } from '../key-range.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import { anyKey, keyBytes } from './key-range.js';
-import { isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
-import type { TransactionRun } from './transaction-run.js';
-import { keyOfWrite, valueAfter } from './transaction-writes.js';
+import { isIn, isUnder, lockOfRange, type RangeGuard } from './range.js';
+import type { TransactionRun } from './run.js';
+import { keyOfWrite, valueAfter } from './writes.js';
 
 /** Publishes the values that a run has read so far. */
 export function publishReads(locker: KeyLocker, { reads }: TransactionRun): void {

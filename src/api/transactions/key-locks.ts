@@ -12,9 +12,9 @@
  *
  * A lock also passes on what its holder knows about the key (an `Observation`), so the next
  * transaction does not have to read it from the store. A range is locked under a name that cannot
- * be a key (`transaction-range.ts`).
+ * be a key (`range.ts`).
  */
-import type { Clock, Timer } from '../base/time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 
 /**
  * The state of a key, known to be valid from revision `since` through revision `seenAt`. It may
