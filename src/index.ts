@@ -11,6 +11,7 @@
  * of a copy of that script.
  */
 
+export { deletion } from './api/basic-store.js';
 export type { CodecName } from './api/codec.js';
 export { onceRange } from './api/once-records.js';
 export type {

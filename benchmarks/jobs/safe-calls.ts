@@ -44,11 +44,14 @@ export function safeCallsOf(store: Store): SafeCalls {
     setOnce: (key, id) => store.set(`order:${key}`, id, onceBy(id)),
     increment: (key) => store.increment(`plain:${key}`),
     transaction: (key, id) =>
-      store.transaction(async (tx) => {
-        const paid = ((await tx.get<number>(`paid:${key}`)) ?? 0) + 1;
-        tx.set(`paid:${key}`, paid);
-        return paid;
-      }, onceBy(id)),
+      store.transaction(
+        async (tx) => {
+          const paid = ((await tx.get<number>(`paid:${key}`)) ?? 0) + 1;
+          tx.set(`paid:${key}`, paid);
+          return paid;
+        },
+        { once: { ...onceBy(id).once, fingerprint: key } },
+      ),
   };
 }
 

@@ -10,7 +10,6 @@ import {
   checkOption,
   describe,
   integer,
-  type Option,
   optionError,
   rejectExtraOptions,
 } from '../base/options/options.js';
@@ -19,6 +18,7 @@ import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { MethodOptions } from './method-options.js';
 import type { Move, StoreOperation } from './operation.js';
 import type {
+  Amount,
   AtomicResult,
   BalsaAtomic,
   ExpiryOptions,
@@ -30,9 +30,10 @@ import type {
   Value,
   WriteOptions,
 } from './store.js';
+import { noTtlToKeep } from './store-errors.js';
 import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-limits.js';
 import { checkOutsideMove, moveOf } from './writes/move.js';
-import { setOf } from './writes/write.js';
+import { incrementOf, setOf } from './writes/write.js';
 
 /** The limits, option validators and store description that `AtomicWrite` needs from its store. */
 export interface AtomicEngine extends WriteLimits {
@@ -40,13 +41,6 @@ export interface AtomicEngine extends WriteLimits {
   readonly keyBytesMax: number;
   readonly info: StoreInfo;
 }
-
-/** Validates the `by` argument of `increment`. */
-export const incrementAmount: Option<number> = {
-  expected: 'a finite number for increment() to add',
-  default: 1,
-  accept: (by) => (Number.isFinite(by) ? (by as number) : undefined),
-};
 
 /**
  * Once an atomic write has collected more value bytes than this, each further write first checks
@@ -59,10 +53,11 @@ const expectedRevision = integer({ min: 0, default: 0 });
 export class AtomicWrite implements BalsaAtomic {
   readonly #engine: AtomicEngine;
   readonly #commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>;
-  readonly #checks: StoreOperation[] = [];
+  readonly #checks: Extract<StoreOperation, { readonly kind: 'check' }>[] = [];
   readonly #writes = new Map<string, StoreOperation>();
   #move: Move | undefined;
   #bytes = 0;
+  #keepsTtl = false;
   /**
    * The first error. It is saved for `commit`, so that the caller has a single place to catch it.
    */
@@ -103,6 +98,7 @@ export class AtomicWrite implements BalsaAtomic {
     return this.#write(key, (bytes) => {
       checkValue(value);
       const expiry = checkOption(this.#engine.options.expiry, '', options);
+      this.#keepsTtl ||= expiry.keepTtl;
       const encoded = this.#engine.codec.encode(value, this.#engine.valueBytesMax);
       return setOf(bytes, encoded, expiry);
     });
@@ -118,11 +114,10 @@ export class AtomicWrite implements BalsaAtomic {
     });
   }
 
-  increment(key: Key, by?: number, options?: Pick<SetOptions, 'ttlMs'>): this {
-    return this.#write(key, (bytes) => {
-      const { ttlMs } = checkOption(this.#engine.options.ttl, '', options);
-      return { kind: 'increment', key: bytes, by: checkOption(incrementAmount, 'by', by), ttlMs };
-    });
+  increment(key: Key, ...args: Amount<Pick<SetOptions, 'ttlMs'>>): this {
+    return this.#write(key, (bytes) =>
+      incrementOf(bytes, args, checkOption(this.#engine.options.ttl, '', args[1])),
+    );
   }
 
   move<T>(range: MoveRange, to: Key, extra?: never): MovingAtomic<Value, T> {
@@ -138,6 +133,11 @@ export class AtomicWrite implements BalsaAtomic {
 
   async commit(options?: WriteOptions): Promise<AtomicResult> {
     if (this.#firstError) throw this.#firstError.reason;
+    for (const check of this.#keepsTtl ? this.#checks : []) {
+      const name = keyText(check.key);
+      const write = check.revision === 0 ? this.#writes.get(name) : undefined;
+      if (write?.kind === 'set' && write.keepTtl) throw noTtlToKeep(name);
+    }
     const operations = [...this.#checks, ...this.#writes.values()];
     if (this.#move) {
       for (const write of this.#writes.values()) checkOutsideMove(this.#move, write);

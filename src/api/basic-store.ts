@@ -28,6 +28,14 @@ export type * from './store-options.js';
 export type { Consistency, Settled, Value };
 
 /**
+ * Pass `deletion` as the new value of `store.cas()` to delete the key if it has the expected value.
+ *
+ * @example
+ * await store.cas('owner', 'ann', deletion);
+ */
+export const deletion: unique symbol = Symbol.for('balsa.deletion');
+
+/**
  * A key in the store: a string, which is encoded as UTF-8, or raw bytes. Keys are sorted by their
  * bytes.
  *
@@ -157,6 +165,9 @@ export interface SubmitResult<Result = Value> {
   readonly result: Result;
 }
 
+/** The arguments that follow the key of `increment`. The amount may be omitted, but not `undefined`. */
+export type Amount<Options> = [] | [by: number, options?: Options | undefined];
+
 /**
  * A builder for an atomic write, created by `store.atomic()`. Its writes are applied together, and
  * only if all of its checks pass. Nothing is sent until you call `commit`.
@@ -172,7 +183,7 @@ export interface Atomic<V = Value> {
   /** Adds an operation to the atomic write that deletes `key`. */
   delete(key: Key): this;
   /** Adds an operation to the atomic write that increments a numeric key by `by` (default 1). */
-  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
+  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): this;
   /**
    * Commits the atomic write: applies all of its operations in one revision, or none of them.
    *
@@ -206,7 +217,8 @@ export interface BasicTransaction<V = Value> {
   getMany<T = V>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
   /**
    * Sets a key when the transaction commits. If the transaction has already written the key,
-   * `keepTtl` keeps the TTL or lease of that earlier write.
+   * `keepTtl` keeps the TTL or lease of that earlier write. If the key does not exist, `keepTtl`
+   * fails the transaction with `RAFT_INVALID_OPTION`.
    */
   set(key: Key, value: V, options?: ExpiryOptions): void;
   /** Deletes a key when the transaction commits. */
@@ -323,11 +335,11 @@ export interface BasicStore<V = Value> extends AsyncDisposable {
    * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value, or if the
    * sum is too large to be exact.
    */
-  increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
+  increment(key: Key, ...args: Amount<IncrementOptions>): Promise<number>;
 
   /**
    * Compare-and-swap: sets a key only if it has the `expected` value. Pass `undefined` as
-   * `expected` to require that the key does not exist, or as `value` to delete the key.
+   * `expected` to require that the key does not exist, and `deletion` as `value` to delete the key.
    *
    * Values are compared in encoded form; docs/guide/keys.md explains which values are equal. To
    * compare revisions instead of values, use `set` with `ifRevision`. Like `set`, `cas` removes the
@@ -336,7 +348,7 @@ export interface BasicStore<V = Value> extends AsyncDisposable {
   cas(
     key: Key,
     expected: V | undefined,
-    value: V | undefined,
+    value: V | typeof deletion,
     options?: WriteOptions & ExpiryOptions,
   ): Promise<CasResult>;
 

@@ -85,6 +85,11 @@ export interface Expiry {
   readonly keepTtl: boolean;
 }
 
+/** Returns the TTL for a write operation, in which `undefined` stands for none. */
+export function finiteTtl(ttlMs: number | undefined): number | undefined {
+  return ttlMs === Infinity ? undefined : ttlMs;
+}
+
 export function hasExpiry({ ttlMs, leaseId, keepTtl }: Partial<Expiry>): boolean {
   return keepTtl === true || (ttlMs ?? leaseId) !== undefined;
 }

@@ -50,9 +50,13 @@ export function fastReadOptions(given: object, defaultTimeoutMs: number): Checke
 
 export function fastSetOptions(given: object, defaultTimeoutMs: number): CheckedSet | undefined {
   for (const key in given) {
-    if (key === 'timeoutMs' || key === 'signal' || key === 'ttlMs') continue;
+    if (key === 'timeoutMs' || key === 'signal') continue;
     const isProtective =
-      key === 'once' || key === 'leaseId' || key === 'ifAbsent' || key === 'ifRevision';
+      key === 'ttlMs' ||
+      key === 'once' ||
+      key === 'leaseId' ||
+      key === 'ifAbsent' ||
+      key === 'ifRevision';
     if (!isProtective || (given as SetOptions)[key] === undefined) return undefined;
   }
   const options: SetOptions = given;

@@ -40,15 +40,16 @@ import { fastReadOptions, fastSetOptions, withFastPath } from './fast-options.js
 import {
   attachedLease,
   condition,
+  fingerprintedKey,
   heldLocks,
   ifRevision,
+  keyTtl,
   node,
   onceAdvice,
   onceKey,
   onceOrSession,
   revision,
   timeLimit,
-  timeToLive,
   token,
 } from './option-fields.js';
 
@@ -77,7 +78,7 @@ export interface MethodOptions {
 
 const reserve = { reserveBytes: optional(integer({ min: 0, max: 2 ** 20 })) };
 
-const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: optional(timeToLive) };
+const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: keyTtl };
 
 const expiry: OptionTable<Expiry> = {
   ...ttl,
@@ -167,7 +168,7 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
     commit: withDefaults<WriteCall & Reserve>({ ...write, ...reserve }),
     transaction: withDefaults<CheckedTransaction>({
       ...write,
-      once: protective(onceKey, onceAdvice),
+      once: protective(fingerprintedKey, onceAdvice),
       ...reserve,
     }),
     expiring: withDefaults<WriteCall & Expiry>({ ...write, ...expiry }),

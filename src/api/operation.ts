@@ -55,6 +55,7 @@ export type StoreOperation =
       readonly value: Uint8Array;
       readonly ttlMs: number | undefined;
       readonly leaseId: LeaseId | undefined;
+      /** Keeps the TTL or lease. This also acts as a guard: the key must exist. */
       readonly keepTtl?: boolean;
     }
   | { readonly kind: 'delete'; readonly span: KeySpan }

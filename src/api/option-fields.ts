@@ -6,14 +6,17 @@
 import {
   callback,
   checkOption,
+  describe,
   flag,
   group,
   integer,
+  invalidValue,
   type Option,
   optional,
   optionError,
   protective,
   text,
+  undefinedValue,
 } from '../base/options/options.js';
 import { fingerprintRules } from '../protocol/encoding/rules.js';
 import { recordKeyOf } from '../protocol/once-keys.js';
@@ -70,6 +73,24 @@ export const writeName: Option<WriteName> = group<WriteName>({
 
 export const timeToLive: Option<number> = integer({ ...timeLimit, max: Number.MAX_SAFE_INTEGER });
 
+/** The TTL of a key. `Infinity` stands for none, as in the result of `ttl()`. */
+export const keyTtl: Option<number | undefined> = protective(
+  optional({
+    expected: `${timeToLive.expected}, or Infinity`,
+    accept: (ms, name) => (ms === Infinity ? ms : timeToLive.accept(ms, name)),
+  }),
+  'Pass a number of milliseconds. For a key that never expires, pass ttlMs: Infinity.',
+);
+
+/** Validates the arguments that follow the key of `increment`, and returns the amount. */
+export function amountIn(args: readonly unknown[]): number {
+  const [by] = args.length === 0 ? [1] : args;
+  if (Number.isFinite(by)) return by as number;
+  throw by === undefined
+    ? undefinedValue('by', 'To add 1, call increment(key) or increment(key, 1, options).')
+    : invalidValue('by', by, 'a finite number for increment() to add');
+}
+
 const keyName = nameOf('an idempotency key', 1_000);
 const onceTtlMs = 86_400_000;
 
@@ -102,6 +123,22 @@ export const onceKey: Option<OnceKey | undefined> = {
     if (name === undefined) return undefined;
     const key = recordKeyOf(name);
     return { name, key, ttlMs: onceTtlMs, fingerprint: undefined, onRepeat: undefined };
+  },
+};
+
+/** Two callbacks cannot be compared, so the idempotency key of a transaction needs a fingerprint. */
+export const fingerprintedKey: Option<OnceKey | undefined> = {
+  expected: '{ key, fingerprint, ttlMs, onRepeat }',
+  default: undefined,
+  accept: (given, option) => {
+    const once = onceKey.accept(given, option);
+    if (once === undefined || once.fingerprint) return once;
+    throw optionError(
+      option,
+      "The idempotency key of a transaction needs a 'fingerprint', which tells a retry from a " +
+        `different request. Pass once: { key: ${describe(once.name)}, fingerprint: request }, ` +
+        'where request is any value that describes what the transaction does.',
+    );
   },
 };
 

@@ -140,3 +140,12 @@ export function orRejected<T>(call: () => Promise<T>): Promise<T> {
     return rejectSoon(error);
   }
 }
+
+/** Creates the error for a write with `keepTtl` that could only create its key. */
+export function noTtlToKeep(key: string): RaftError {
+  return optionError(
+    'keepTtl',
+    `'keepTtl' cannot create the key '${key}', because a new key has no TTL to keep. To create ` +
+      "the key, pass 'ttlMs' instead, as in exists ? { keepTtl: true } : { ttlMs }.",
+  );
+}

@@ -231,14 +231,14 @@ export abstract class StoreMethods implements Store {
     return orRejected(() => this.#keyWrites.deleteMany(keys, options));
   }
 
-  increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    return orRejected(() => this.#keyWrites.increment(key, by, options));
+  increment(key: Key, ...args: api.Amount<api.IncrementOptions>): Promise<number> {
+    return orRejected(() => this.#keyWrites.increment(key, args));
   }
 
   cas(
     key: Key,
     expected: Value | undefined,
-    value: Value | undefined,
+    value: Value,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.CasResult> {
     return orRejected(() => this.#keyWrites.cas(key, [expected, value], options));

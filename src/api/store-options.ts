@@ -37,13 +37,12 @@ export interface CallOptions {
  */
 export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
-   * An idempotency key of 1 to 1,000 bytes, which makes the write safe to retry. The write takes
-   * effect only once, however often any client retries it within a day, and a retry returns the
-   * first result. Reusing the key for a different write rejects with `RAFT_INVALID_OPTION`. To get
-   * this check for transactions, pass `{ key, fingerprint }`, where `fingerprint` is a value that
-   * describes the request. Default: none.
+   * An idempotency key with a `fingerprint`, which makes the transaction safe to retry. The
+   * transaction takes effect only once, however often any client retries it within a day, and a
+   * retry returns the first result. Two callbacks cannot be compared, so the fingerprint is
+   * required: reusing the key with another one rejects with `RAFT_INVALID_OPTION`. Default: none.
    */
-  readonly once?: string | IdempotencyKey;
+  readonly once?: IdempotencyKey & { readonly fingerprint: NonNullable<Value> | null };
   /**
    * One or more locks that must still be held when the write commits. Otherwise the call rejects
    * with `RAFT_LEASE_ENDED`. Default: none.
@@ -95,9 +94,9 @@ export interface IdempotencyKey {
    * A value that describes the request, such as its body, to detect a reused idempotency key. A
    * call with the same idempotency key but a different fingerprint rejects with
    * `RAFT_INVALID_OPTION`. If either call has no fingerprint, the store compares the arguments of
-   * the two calls instead. Transactions can be compared only by fingerprint. Default: none.
+   * the two calls instead. A transaction requires a fingerprint. Default: none.
    */
-  readonly fingerprint?: Value;
+  readonly fingerprint?: NonNullable<Value> | null;
   /**
    * Called if the write turns out to be a duplicate of an earlier one with the same key. The
    * callback runs before the call resolves, and the duplicate changes nothing. Default: none.
@@ -162,7 +161,8 @@ export interface RangeOptions extends ReadOptions {
 export interface ExpiryOptions {
   /**
    * The key's time to live (TTL) in milliseconds. The key is deleted after this time, unless it is
-   * set again. The time keeps running while the store is closed. An integer > 0. Default: no TTL.
+   * set again. The time keeps running while the store is closed. An integer > 0, or `Infinity`
+   * for no TTL, which is the default.
    */
   readonly ttlMs?: number;
   /**
@@ -171,8 +171,9 @@ export interface ExpiryOptions {
    */
   readonly leaseId?: LeaseId;
   /**
-   * Keeps the TTL or lease of an existing key, like `KEEPTTL` in Redis. Cannot be combined with
-   * `ttlMs` or `leaseId`. Default false.
+   * Keeps the TTL or lease of an existing key, and never creates a key. If the key does not exist,
+   * nothing is written: the call resolves with `succeeded: false`, and a transaction rejects. Cannot
+   * be combined with `ttlMs` or `leaseId`. Default false.
    */
   readonly keepTtl?: boolean;
 }
@@ -205,7 +206,8 @@ export interface DeleteOptions extends WriteOptions {
 export interface IncrementOptions extends WriteOptions {
   /**
    * The key's time to live in milliseconds, applied only if the increment creates the key. The
-   * expiry of an existing key is not changed. An integer > 0.
+   * expiry of an existing key is not changed. An integer > 0, or `Infinity` for no TTL, which is
+   * the default.
    */
   readonly ttlMs?: number;
 }

@@ -20,6 +20,7 @@
  * A failed read is always `rejected`.
  */
 import type {
+  Amount,
   Atomic,
   AtomicResult,
   BasicStore,
@@ -144,7 +145,7 @@ export interface Transaction<V = Value> extends BasicTransaction<V> {
    * The method does not return the new number. A later read of the key in the same transaction sees
    * the sum, but that read can conflict with other writes like any other.
    */
-  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
+  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): void;
 
   /** Returns the backend, codec and limits of the store that runs the transaction. */
   info?(): StoreInfo;

@@ -112,6 +112,8 @@ function lockedStoreOf(scope: Scope, pendingWrites: Set<Promise<unknown>>): Lock
   for (const name of writes) {
     const at = methodTable[name].args.indexOf('options');
     locked[name] = (...args: unknown[]) => {
+      // The options follow the amount of `increment`, so an omitted amount must be spelled out.
+      if (name === 'increment' && args.length === 1) args.push(1);
       const before = Array.from({ length: at }, (_, position) => args[position]);
       return fenced((options) => call(name, [...before, options]), args[at]);
     };

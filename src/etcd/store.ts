@@ -20,7 +20,6 @@
  * sent over gRPC by transport/. `failure.ts` decides what a failed request means.
  */
 
-import { incrementAmount } from '../api/atomic.js';
 import { BudgetShare } from '../api/call-budget.js';
 import {
   type CheckedCall,
@@ -39,7 +38,7 @@ import { compacted, futureRevision, stopped } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
 import type { CalledWrite } from '../api/writes/called-write.js';
-import type { Outcome } from '../api/writes/write.js';
+import { incrementOf, type Outcome } from '../api/writes/write.js';
 import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
 import { CallQueue } from './call-queue.js';
@@ -186,18 +185,12 @@ export class EtcdStore extends StoreMethods {
    * Calls on one key are queued. If the previous call was an increment too, its sum is used as a
    * guess instead of a read, and `Writer` retries if the guess is wrong.
    */
-  override async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    const call = checkOption(this.common.options.increment, '', options);
+  override async increment(key: Key, ...args: api.Amount<api.IncrementOptions>): Promise<number> {
+    const call = checkOption(this.common.options.increment, '', args[1]);
     // A `lock` or `once` option needs extra guards, which the general write path adds.
-    if (isGuarded(call)) return await super.increment(key, by, options);
-    const { ttlMs } = call;
+    if (isGuarded(call)) return await super.increment(key, ...args);
     const own = keyBytes(key, this.common);
-    const add = {
-      kind: 'increment',
-      key: own,
-      by: checkOption(incrementAmount, 'by', by),
-      ttlMs,
-    } as const;
+    const add = incrementOf(own, args, call);
     const write = { method: 'increment', operations: [add], call, use: undefined } as const;
     return await this.common.outside.write(write, async (fenced) => {
       if (fenced.lock) return (await this.write({ ...write, call: fenced })).total ?? 0;

@@ -201,7 +201,10 @@ export const op = {
    * close all anonymous sessions.
    */
   skip: 33,
-  /** Like `set`, but an existing key keeps its TTL or lease. Arguments: `ifRevision`. */
+  /**
+   * Like `set`, but an existing key keeps its TTL or lease. Arguments: `ifRevision`. Before data
+   * format 9, clients did not send `existingRevision`, so the command could create the key.
+   */
   update: 34,
   /** Changes the TTL of an existing key. Arguments: `ttlMs`, or 0 to remove the TTL. */
   expire: 35,
@@ -244,6 +247,9 @@ export function lastOpOf(format: number): number {
 
 /** The value of the `ifRevision` argument that makes a command unconditional. */
 export const anyRevision = -1;
+
+/** The value of the `ifRevision` argument of `op.update` that requires the key to exist. */
+export const existingRevision = -2;
 
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));
 

@@ -21,6 +21,7 @@ import { testHistory } from './suite/history.js';
 import { testKeys } from './suite/keys.js';
 import { testLeases } from './suite/leases.js';
 import { testLocks } from './suite/locks.js';
+import { testMissingValues } from './suite/missing-values.js';
 import { testMove } from './suite/move.js';
 import { testNesting } from './suite/nesting.js';
 import { testOnce } from './suite/once.js';
@@ -83,6 +84,7 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testConditions(fact);
   testRanges(fact, longFact);
   testAtomic(fact);
+  testMissingValues(fact, longFact);
   testMove(fact, longFact);
   testTransactions(fact, longFact);
   testTransactionRanges(fact, longFact);

@@ -1,5 +1,7 @@
 /** Tests the basics of a real cluster: elections, reads and writes, events, status and waits. */
+
 import { setEnvironmentData } from 'node:worker_threads';
+import { deletion } from '../../src/api/basic-store.js';
 import { createCluster } from '../../src/index.js';
 import { soak, test } from '../support/soak.js';
 import { until } from '../support/until.js';
@@ -50,8 +52,8 @@ test.serial(
     t.true((await cluster.delete('k')).existed);
     t.false((await cluster.delete('k')).existed);
     t.true((await cluster.cas('lock', undefined, 'mine')).succeeded);
-    t.false((await cluster.cas('lock', 'yours', undefined)).succeeded);
-    t.true((await cluster.cas('lock', 'mine', undefined)).succeeded);
+    t.false((await cluster.cas('lock', 'yours', deletion)).succeeded);
+    t.true((await cluster.cas('lock', 'mine', deletion)).succeeded);
     t.true((await cluster.cas('lock', undefined, 'yours')).succeeded);
 
     const first = await cluster.setMany([

@@ -177,8 +177,14 @@ soakWithEtcd(
     t.false(relay.methods.slice(length).includes('Txn'));
     t.is(await codeOf(() => store.transaction(add(128))), 'RAFT_INVALID_OPTION');
     t.is(await codeOf(() => store.transaction(add(127))), 'done');
-    t.is(await codeOf(() => patient.transaction(add(126), { once: 'a' })), 'RAFT_INVALID_OPTION');
-    t.is(await codeOf(() => patient.transaction(add(125), { once: 'a' })), 'done');
+    t.is(
+      await codeOf(() => patient.transaction(add(126), { once: { key: 'a', fingerprint: null } })),
+      'RAFT_INVALID_OPTION',
+    );
+    t.is(
+      await codeOf(() => patient.transaction(add(125), { once: { key: 'a', fingerprint: null } })),
+      'done',
+    );
     t.is(await store.transaction((tx) => tx.count()), 128);
     t.is(await store.get('k0'), 2);
   },

@@ -22,7 +22,7 @@ const typed = `
   await store.set('ann', 7);
   // @ts-expect-error
   await store.deleteMany([{ prefix: '' }]);
-  await store.transaction(async (tx) => tx.set('bob', (await tx.get('ann')) ?? { name: '' }), { once: 'b' });
+  await store.transaction(async (tx) => tx.set('bob', (await tx.get('ann')) ?? { name: '' }), { once: { key: 'b', fingerprint: null } });
   const held: number = await store.withLock('l', async (locked, signal) => {
     // @ts-expect-error
     await locked.set('ann', signal.aborted);

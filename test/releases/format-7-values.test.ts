@@ -34,7 +34,7 @@ test('the internal records of the cache, queue, adapters and idempotency keys us
   await store.set('a', 1, { once: 'set' });
   await store.increment('a', 1, { once: { key: 'increment', fingerprint: bytes } });
   await store.cas('a', 0, 1, { once: 'failure' });
-  await store.transaction(() => 1, { once: 'transaction' });
+  await store.transaction(() => 1, { once: { key: 'transaction', fingerprint: null } });
 
   for await (const { key, value } of store.entries()) t.false(isNew(value), key);
   t.is(await store.count(onceRange), 4);

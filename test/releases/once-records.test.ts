@@ -2,9 +2,11 @@
  * Tests that idempotency records (the `once` option) have the same bytes as in release 0.3.0, so
  * that every release recognizes a retry of another's write.
  */
+
 import { readFileSync } from 'node:fs';
 import { mock } from 'node:test';
 import test from 'ava';
+import { deletion } from '../../src/api/basic-store.js';
 import { createCluster } from '../../src/index.js';
 import { recordKeyOf } from '../../src/protocol/once-keys.js';
 
@@ -16,7 +18,7 @@ const calls = {
   'set that fails': (store, once) => store.set('a', 1, { once, ifAbsent: true }),
   setMany: (store, once) => store.setMany(Object.entries({ c: 3, d: 4 }), { once }),
   cas: (store, once) => store.cas('a', 1, 2, { once }),
-  'cas that deletes': (store, once) => store.cas('d', 4, undefined, { once }),
+  'cas that deletes': (store, once) => store.cas('d', 4, deletion, { once }),
   increment: (store, once) => store.increment('a', 0.5, { once }),
   expire: (store, once) => store.expire('a', 60_000, { once }),
   persist: (store, once) => store.persist('a', { once }),
@@ -47,7 +49,10 @@ test('an idempotency key whose atomic write failed in 0.3.0 can be used again', 
   const write = store.atomic().check({ key: 'a' }).set('z', 1);
 
   t.true((await write.commit({ once: 'one' })).succeeded);
-  t.is(await store.transaction((tx) => tx.get('z'), { once: 'two' }), 1);
+  t.is(
+    await store.transaction((tx) => tx.get('z'), { once: { key: 'two', fingerprint: null } }),
+    1,
+  );
 });
 
 test('a retry of an atomic write that 0.3.0 recorded returns the recorded result and writes nothing', async (t) => {

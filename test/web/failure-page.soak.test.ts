@@ -52,7 +52,9 @@ withBrowser(
         await sim.run(name, async (store) => {
           await store.withLock('cron', (locked) => locked.set('a', 1, { once: 'set' }));
           await store.atomic().set('b', 1).commit({ once: 'commit' });
-          await store.transaction(() => 'receipt', { once: 'transaction' });
+          await store.transaction(() => 'receipt', {
+            once: { key: 'transaction', fingerprint: null },
+          });
         });
       }
       throw new Error('wrong');

@@ -89,6 +89,7 @@ function invoke(target: object, name: string, args: unknown[]): unknown {
 for (const [name, at] of Object.entries({ ...reads, ...writes })) {
   const isWrite = name in writes;
   Reflect.set(BoundedStore.prototype, name, function (this: BoundedStore, ...args: unknown[]) {
+    if (name === 'increment' && args.length === 1) args.push(1);
     args[at] = merged(args[at], this.parts);
     const result = invoke(this.parts.store, name, args);
     return isWrite ? this.parts.call.track(result as Promise<unknown>) : result;

@@ -12,8 +12,8 @@ import {
   optionError,
   rejectExtraOptions,
 } from '../../base/options/options.js';
-import { incrementAmount } from '../atomic.js';
 import type { CheckedCall } from '../call-options.js';
+import { finiteTtl } from '../call-options.js';
 import { checkValue } from '../codec.js';
 import { JoinedReads } from '../joined-reads.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from '../key-range.js';
@@ -21,6 +21,7 @@ import type { Page, PageQuery } from '../operation.js';
 import { optionalRead, optionalWrite } from '../optional-access.js';
 import { pagesOf, type ReadPage } from '../pages.js';
 import type {
+  Amount,
   ExpiryOptions,
   IncrementOptions,
   Key,
@@ -34,6 +35,7 @@ import type {
 import { deferError, rejectSoon } from '../store-errors.js';
 import { decodeAt } from '../stored-value.js';
 import { bytesOfWrite, tooLarge } from '../write-limits.js';
+import { incrementOf } from '../writes/write.js';
 import type { KeyLocker, Observation } from './key-locks.js';
 import { PendingWork } from './pending-calls.js';
 import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.js';
@@ -45,7 +47,7 @@ import {
   tooMany,
 } from './run-engine.js';
 import { RunReader } from './run-reader.js';
-import { mergeWrites, valueAfter, type Write } from './writes.js';
+import { mergeWrites, valueAfter, type Write, withResolvedTtl } from './writes.js';
 
 const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
 
@@ -90,7 +92,7 @@ export class TransactionRun implements Transaction {
     this.count = (range, options) => methods.count.call(this, range, options);
     this.set = (key, value, options, mode) => methods.set.call(this, key, value, options, mode);
     this.delete = (key, extra) => methods.delete.call(this, key, extra);
-    this.increment = (key, by, options) => methods.increment.call(this, key, by, options);
+    this.increment = (key, ...args) => methods.increment.call(this, key, ...args);
   }
 
   info(): StoreInfo {
@@ -201,7 +203,7 @@ export class TransactionRun implements Transaction {
     const writeOf = (): Write => {
       outstanding.admit(this.#bytes);
       const encoded = codec.encode(value, valueBytesMax);
-      return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId, keepTtl };
+      return { kind: 'set', key: bytes, value: encoded, ttlMs: finiteTtl(ttlMs), leaseId, keepTtl };
     };
     if (mode === optionalWrite) {
       this.optionalWrites ??= new Map();
@@ -221,28 +223,21 @@ export class TransactionRun implements Transaction {
     this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));
   }
 
-  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void {
+  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): void {
     const bytes = this.#keyOf(key);
-    const { ttlMs } = checkOption(this.#engine.options.ttl, '', options);
-    const write = {
-      kind: 'increment',
-      key: bytes,
-      by: checkOption(incrementAmount, 'by', by),
-      ttlMs,
-    } as const;
+    const write = incrementOf(bytes, args, checkOption(this.#engine.options.ttl, '', args[1]));
     this.#write(nameOf(key, bytes), () => write);
   }
 
-  /** Resolves each `set` with both `keepTtl` and `ttlMs` (see `Write`) by reading its key. */
+  /** Resolves each `set` with `keepTtl` (see `Write`) by reading its key. */
   async resolveTtls(): Promise<void> {
     for (const [name, write] of this.writes) {
-      if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
+      if (write.kind !== 'set' || !write.keepTtl) continue;
       this.reader.hold();
       const observation = this.reads.get(name) ?? (await this.reader.observe(name));
       this.#checkOpen();
       this.reads.set(name, observation);
-      const expiry = observation.value ? { ttlMs: undefined } : { keepTtl: false };
-      this.writes.set(name, { ...write, ...expiry });
+      this.writes.set(name, withResolvedTtl(write, { exists: observation.value !== undefined }));
     }
   }
 
@@ -314,7 +309,7 @@ export class TransactionRun implements Transaction {
       this.#bytes += change;
       outstanding.count(change);
       this.writes.set(name, operation);
-      this.hasUnresolvedTtls ||= earlier?.kind === 'increment' && operation.kind === 'set';
+      this.hasUnresolvedTtls ||= operation.kind === 'set' && operation.keepTtl === true;
     } catch (error) {
       if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
       throw error;

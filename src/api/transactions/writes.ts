@@ -4,17 +4,18 @@
  * value that the transaction's own reads see.
  */
 import { exactSum, exactSumOf } from '../../protocol/number.js';
+import { finiteTtl } from '../call-options.js';
 import { type Codec, codecs } from '../codec.js';
 import { keyText } from '../key-range.js';
 import type { StoreOperation } from '../operation.js';
-import { notANumber } from '../store-errors.js';
+import { noTtlToKeep, notANumber } from '../store-errors.js';
 
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 
 /**
- * A buffered write. A `set` may have both `keepTtl` and `ttlMs`, which means that the key keeps its
- * TTL if it exists, and gets `ttlMs` otherwise. No engine supports that form, so `resolveTtls`
- * removes it before the commit.
+ * A buffered write. A `set` with `keepTtl` that follows an increment also has `ttlMs`, which the key
+ * gets if the increment creates it. No engine supports that form, so `withResolvedTtl` removes it
+ * before the commit.
  */
 export type Write = OperationOf<'set' | 'delete' | 'increment'>;
 
@@ -31,14 +32,21 @@ export function mergeWrites(earlier: Write | undefined, write: Write, codec: Cod
   if (write.kind === 'set') {
     if (!write.keepTtl) return write;
     if (earlier.kind === 'set') return { ...earlier, value: write.value };
-    if (earlier.kind === 'delete') return { ...write, keepTtl: false };
-    return { ...write, ttlMs: earlier.ttlMs };
+    if (earlier.kind === 'delete') throw noTtlToKeep(keyText(write.key));
+    return { ...write, ttlMs: earlier.ttlMs ?? Infinity };
   }
   if (earlier.kind === 'increment')
     return { ...earlier, by: accepted(exactSum(earlier.by, write.by), write) };
   if (earlier.kind === 'set') return { ...earlier, value: added(earlier.value, write, codec) };
   const { key, ttlMs } = write;
   return { kind: 'set', key, value: added(undefined, write, codec), ttlMs, leaseId: undefined };
+}
+
+/** Returns the form in which a `set` with `keepTtl` is committed. Throws if it has no TTL to keep. */
+export function withResolvedTtl(write: OperationOf<'set'>, { exists }: { exists: boolean }): Write {
+  if (exists) return { ...write, ttlMs: undefined };
+  if (write.ttlMs === undefined) throw noTtlToKeep(keyText(write.key));
+  return { ...write, ttlMs: finiteTtl(write.ttlMs), keepTtl: false };
 }
 
 /**

@@ -6,22 +6,29 @@
  * guards, and operations), passes that to the engine, and converts the `Outcome` to its public
  * result.
  */
-import { anyList, checkOption, describe, optionError } from '../../base/options/options.js';
-import { incrementAmount } from '../atomic.js';
+import {
+  anyList,
+  checkOption,
+  describe,
+  optionError,
+  undefinedValue,
+} from '../../base/options/options.js';
+import { deletion } from '../basic-store.js';
 import { isOnceKey, type WriteCall } from '../call-options.js';
 import type { Common } from '../client-state.js';
 import { checkValue } from '../codec.js';
-import { deletedSpanOf, isRange, keyBytes, spanOfKey } from '../key-range.js';
+import { deletedSpanOf, isRange, keyBytes, keyText, spanOfKey } from '../key-range.js';
 import type { StoreOperation } from '../operation.js';
 import { timeToLive } from '../option-fields.js';
 import { lastValues } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
+import { noTtlToKeep } from '../store-errors.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
 import type { CalledWrite } from './called-write.js';
 import { moveIn } from './move.js';
 import { IdempotentCall } from './once.js';
-import { checkOf, type Outcome, setOf, type WriteMethod } from './write.js';
+import { checkOf, incrementOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
 export interface WriteEngine extends Common {
   /** See `StoreMethods.write`. */
@@ -31,6 +38,9 @@ export interface WriteEngine extends Common {
 type ExpiringOptions = api.WriteOptions & api.ExpiryOptions;
 type Swap = readonly [expected: Value | undefined, value: Value | undefined];
 type Entries = Iterable<readonly [key: Key, value: Value]>;
+
+const deletionAdvice =
+  "To delete the key, call cas(key, expected, deletion), with { deletion } imported from 'balsa'.";
 
 const listOfKeys = anyList<unknown>('string keys');
 
@@ -54,6 +64,7 @@ export class KeyWrites {
     checkValue(value);
     const call = checkOption(engine.options.set, '', options);
     const own = keyBytes(key, engine);
+    if (call.keepTtl && call.ifRevision === 0) throw noTtlToKeep(keyText(own));
     const operations = [setOf(own, this.encode(value), call)];
     if (call.ifPresent) operations.unshift({ kind: 'present', key: own });
     else if (call.ifRevision !== undefined) operations.unshift(...checkOf(own, call.ifRevision));
@@ -91,16 +102,10 @@ export class KeyWrites {
     return this.#write('deleteMany', operations, call, deletionOf);
   }
 
-  increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
+  increment(key: Key, args: api.Amount<api.IncrementOptions>): Promise<number> {
     const engine = this.#engine;
-    const call = checkOption(engine.options.increment, '', options);
-    const own = keyBytes(key, engine);
-    const add = {
-      kind: 'increment',
-      key: own,
-      by: checkOption(incrementAmount, 'by', by),
-      ttlMs: call.ttlMs,
-    } as const;
+    const call = checkOption(engine.options.increment, '', args[1]);
+    const add = incrementOf(keyBytes(key, engine), args, call);
     return this.#write('increment', [add], call, totalOf);
   }
 
@@ -108,13 +113,16 @@ export class KeyWrites {
     const engine = this.#engine;
     const call = checkOption(engine.options.expiring, '', options);
     const own = keyBytes(key, engine);
+    if (value === undefined) throw undefinedValue('value', deletionAdvice);
+    if (call.keepTtl && expected === undefined && value !== deletion)
+      throw noTtlToKeep(keyText(own));
     const operations: StoreOperation[] = [
       {
         kind: 'value',
         key: own,
         expected: expected === undefined ? undefined : this.encode(expected),
       },
-      value === undefined
+      value === deletion
         ? { kind: 'delete', span: spanOfKey(own) }
         : setOf(own, this.encode(value), call),
     ];

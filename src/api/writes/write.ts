@@ -3,10 +3,11 @@
  * `Write` is a list of guards (preconditions) and operations, and an `Outcome` is its result.
  * `key-writes.ts` creates writes from the methods' arguments, and the engine's `write` applies them.
  */
-import type { Expiry } from '../call-options.js';
+import { type Expiry, finiteTtl } from '../call-options.js';
 import { anyKey, isOneKey, spanOf } from '../key-range.js';
 import type { KeySpan, Move, StoreOperation } from '../operation.js';
-import type { StoreEntry, WriteResult } from '../store.js';
+import { amountIn } from '../option-fields.js';
+import type { Amount, StoreEntry, WriteResult } from '../store.js';
 import { bytesOfWrite } from '../write-limits.js';
 
 /** The method that made a write. Idempotency records (`once`) store these names. */
@@ -62,7 +63,15 @@ export function recordsFailure(method: WriteMethod): boolean {
 
 export function setOf(key: Uint8Array, value: Uint8Array, expiry: Expiry): StoreOperation {
   const { ttlMs, leaseId, keepTtl } = expiry;
-  return { kind: 'set', key, value, ttlMs, leaseId, keepTtl };
+  return { kind: 'set', key, value, ttlMs: finiteTtl(ttlMs), leaseId, keepTtl };
+}
+
+export function incrementOf(
+  key: Uint8Array,
+  args: Amount<unknown>,
+  { ttlMs }: Pick<Expiry, 'ttlMs'>,
+): Extract<StoreOperation, { readonly kind: 'increment' }> {
+  return { kind: 'increment', key, by: amountIn(args), ttlMs: finiteTtl(ttlMs) };
 }
 
 /** Returns a guard that the key has `revision` (0: does not exist), or none for `undefined`. */

@@ -23,7 +23,7 @@ import {
   type WriteMethod,
 } from '../../api/writes/write.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
-import { anyRevision, batchHeaderBytes, op } from '../../protocol/command.js';
+import { anyRevision, batchHeaderBytes, existingRevision, op } from '../../protocol/command.js';
 import { codecNames, onceFlags } from '../../protocol/once-record.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import { EncodedValue } from '../../protocol/value.js';
@@ -167,10 +167,10 @@ export class CommitSender {
         return writer.addSpan(op.checkSpan, one.span, [one.revision, one.count]);
       case 'lock':
         return writer.add(op.checkLock, one.lock.name, undefined, [one.lock.token]);
-      case 'set': {
-        const code = one.keepTtl ? op.update : op.set;
-        return writer.addBytes(code, one.key, one.value, this.#setArguments(one, ifRevision));
-      }
+      case 'set':
+        return one.keepTtl
+          ? writer.addBytes(op.update, one.key, one.value, [ifRevision ?? existingRevision])
+          : writer.addBytes(op.set, one.key, one.value, this.#setArguments(one, ifRevision));
       case 'delete':
         return writer.addSpan(op.deleteSpan, one.span);
       case 'increment':

@@ -12,6 +12,7 @@
 import { remainderOf, type WriteCall } from '../../api/call-options.js';
 import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/operation.js';
+import { oneEntry } from '../../api/pages.js';
 import type { StoreEntry } from '../../api/store.js';
 import { Contender } from '../../api/transactions/contention.js';
 import { bytesOfWrite } from '../../api/write-limits.js';
@@ -155,13 +156,22 @@ class MovePlan {
       return { succeeded, revision, index, moved, hasMore };
     }
     const own = entries.slice(0, this.#checks.length);
-    if (this.#checks.some((check, at) => check.revision !== (own[at]?.revision ?? 0))) {
+    const isChanged = this.#checks.some((check, at) => check.revision !== (own[at]?.revision ?? 0));
+    if (isChanged || (await this.#lacksKeptKey())) {
       return { succeeded, revision, index, entries: own, moved: [], hasMore: false };
     }
     for (const [at, { name }] of renames.entries()) {
       this.#replaced.set(name, entries[own.length + at]);
     }
     return undefined;
+  }
+
+  /** Whether a key that the write sets with `keepTtl` is missing, which the commit does not report. */
+  async #lacksKeptKey(): Promise<boolean> {
+    const keys = this.#writes.flatMap((one) => (one.kind === 'set' && one.keepTtl ? one.key : []));
+    const read = (key: Uint8Array): Promise<Page> =>
+      readLatest(this.#engine, { ...oneEntry(spanOfKey(key), 0), what: 'keys' }, this.#left());
+    return (await Promise.all(keys.map(read))).some(({ entries }) => entries.length === 0);
   }
 
   #entryOf({ entry, name }: Rename, revision: number): StoreEntry {

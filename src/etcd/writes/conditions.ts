@@ -3,8 +3,8 @@
  * also builds the failure branch, which reads the compared keys so that `Writer` can tell why the
  * transaction failed.
  *
- * Some comparisons express only an assumption of the client: a counter's revision, the exact
- * encoding of an expected value, or that a key set with `keepTtl` exists. If only an assumption
+ * Some comparisons express only an assumption of the client: a counter's revision, or the exact
+ * encoding of an expected value. If only an assumption
  * fails, the write is retried with the state that the failure branch returned. `allows` tells
  * whether a real guard holds.
  *
@@ -108,7 +108,6 @@ export class Conditions {
     this.#read(key, one.kind === 'check' || one.kind === 'value' || isPersist ? 'entry' : 'key');
     if (one.kind === 'check') this.#requireRevision(key, one.revision);
     else if (one.kind === 'value' && !one.expected) this.#requireRevision(key, 0);
-    else if (one.kind === 'set' && found && !found.has(name)) this.#requireRevision(key, 0);
     else {
       const value = one.kind === 'value' && (found?.get(name)?.value ?? one.expected);
       this.#others.push(value ? valueIs(key, value) : isPersist ? hasLease(key) : exists(key));
@@ -141,7 +140,7 @@ export class Conditions {
 /** Whether an operation's guard holds, given that its key is currently `kv`. */
 export function allows(one: EtcdOperation, kv: KeyValue | undefined, codec: Codec): boolean {
   if (one.kind === 'check') return one.revision === (kv?.modRevision ?? 0);
-  if (one.kind === 'present') return kv !== undefined;
+  if (one.kind === 'present' || (one.kind === 'set' && one.keepTtl)) return kv !== undefined;
   if (one.kind === 'expire')
     return kv !== undefined && (one.ttlMs !== undefined || kv.lease !== '0');
   if (one.kind !== 'value') return true;

@@ -15,6 +15,7 @@ import {
   type OptionTable,
   optional,
   optionError,
+  protective,
 } from '../../base/options/options.js';
 import { callOptions } from '../shared/arguments.js';
 
@@ -43,10 +44,13 @@ export const tagsMax = 128;
 
 const finiteTtl = integer({ min: 1, max: 36_500 * dayMs });
 
-const ttlOption = optional<number>({
-  expected: `${finiteTtl.expected}, or Infinity`,
-  accept: (ms, name) => (ms === Infinity ? ms : finiteTtl.accept(ms, name)),
-});
+const ttlOption = protective(
+  optional<number>({
+    expected: `${finiteTtl.expected}, or Infinity`,
+    accept: (ms, name) => (ms === Infinity ? ms : finiteTtl.accept(ms, name)),
+  }),
+  'Pass a number of milliseconds. For no expiry, pass ttlMs: Infinity.',
+);
 
 const anyTags = listOf<string>(
   { expected: 'a string', accept: (tag) => (typeof tag === 'string' ? tag : undefined) },
@@ -79,7 +83,10 @@ export const cacheOptions: OptionTable<CheckedCache> = {
   onError: optional(callback as Option<(error: unknown) => void>),
 };
 
-export const entryOptions: OptionTable<CheckedEntry> = { ttlMs: ttlOption, tags: tagsOption };
+export const entryOptions: OptionTable<CheckedEntry> = {
+  ttlMs: ttlOption,
+  tags: protective(tagsOption, 'For an entry without tags, pass tags: [].'),
+};
 
 export const setOptions: OptionTable<CheckedSet> = { ...entryOptions, ...callOptions };
 

@@ -13,7 +13,7 @@ export interface CacheOptions {
    */
   readonly bytesMax: number;
   /** The default time to live of the cache's entries, in milliseconds. Default: no TTL. */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: number;
   /**
    * The timeout for every cache call except `getOrLoad`, in milliseconds. Without it, calls on a
    * store that was opened with `retry: true` wait for as long as the store is down. Default: the
@@ -56,12 +56,12 @@ export interface CacheEntryOptions {
    * The entry's time to live in milliseconds, or `Infinity` for no expiry. Default: `ttlMs` of the
    * cache.
    */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: number;
   /**
    * Up to 128 tags for the entry. Passing any of them to `cache.invalidate` invalidates the entry.
    * Default: none.
    */
-  readonly tags?: readonly string[] | undefined;
+  readonly tags?: readonly string[];
 }
 
 /** The options of `cache.set`. */

@@ -38,7 +38,7 @@ export interface CheckedJob {
   readonly backoffMs: number;
   readonly timeoutMs: number | undefined;
   readonly keepMs: number | undefined;
-  readonly group: string | undefined;
+  readonly group: string | null | undefined;
 }
 
 export interface CheckedAddCall {
@@ -71,6 +71,7 @@ const dayMs = 86_400_000;
 const centuryMs = 36_500 * dayMs;
 
 export const idOption: Option<string> = shortText(256, 'a job id');
+const groupName = shortText(256, 'the name of a job group');
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
 const delayOption: Option<number> = integer({ min: 0, max: centuryMs });
@@ -92,9 +93,14 @@ export const queueOptions: OptionTable<Required<QueueOptions>> = {
   callTimeoutMs: callTimeout,
 };
 
-export const limitOptions: OptionTable<Required<WorkLimits>> = {
-  activeMax: optional(integer({ min: 1 })),
-  startsMax: optional(integer({ min: 1 })),
+const workLimit = protective(
+  optional(integer({ min: 1 })),
+  'Pass an integer. For no limit, omit the option, as in { ...(max && { activeMax: max }) }.',
+);
+
+export const limitOptions: OptionTable<Record<keyof WorkLimits, number | undefined>> = {
+  activeMax: workLimit,
+  startsMax: workLimit,
   windowMs: optional(integer({ min: 1, max: 365 * dayMs })),
 };
 
@@ -125,7 +131,13 @@ export const jobOptions: OptionTable<CheckedJob> = {
   // A Node.js timer can last at most 24.8 days.
   timeoutMs: optional(integer({ min: 1, max: 24 * dayMs })),
   keepMs: optional(delayOption),
-  group: optional(shortText(256, 'the name of a job group')),
+  group: protective(
+    optional({
+      expected: `${groupName.expected}, or null`,
+      accept: (value, name) => (value === null ? value : groupName.accept(value, name)),
+    }),
+    'Pass the name of the group. For a job that belongs to no group, pass group: null.',
+  ),
 };
 
 export const addManyOptions: OptionTable<CheckedAddMany> = {

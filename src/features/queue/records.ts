@@ -134,7 +134,8 @@ export class RecordCodec {
    * `RAFT_VALUE_NOT_CLONEABLE`.
    */
   bodyOf(data: Value, job: CheckedJob, recordBytesMax: number = this.bytesMax): SizedBody {
-    const { attemptsMax, backoffMs, timeoutMs, keepMs, group } = job;
+    const { attemptsMax, backoffMs, timeoutMs, keepMs } = job;
+    const group = job.group ?? undefined;
     const groupBytes = group === undefined ? 0 : jsonToBytes(group).length;
     const bytesMax = Math.floor(recordBytesMax - Math.min(recordOverheadBytes, recordBytesMax / 4));
     const copy = data === undefined ? undefined : this.pack('data', data, bytesMax - groupBytes);

@@ -72,6 +72,7 @@ export function failsWithoutCondition({ op, outcome, error, invocation }: Operat
   if (outcome !== 'fail' || error !== precondition) return false;
   const { ifRevision, ifPresent, ifAbsent, steps } = invocation;
   if (op === 'cas' || op === 'expire' || op === 'persist' || ifPresent || ifAbsent) return false;
+  if ([invocation, ...(steps ?? [])].some((one) => 'keepTtl' in one && one.keepTtl)) return false;
   return ifRevision === undefined && !steps?.some((step) => conditionsOfStep(step).length > 0);
 }
 

@@ -7,6 +7,7 @@
  * history recorder of `balsa chaos` and the simulator's client processes both use `Caller`, so they
  * classify errors in the same way.
  */
+import { deletion } from '../../api/basic-store.js';
 import type {
   BasicStore,
   CallOptions,
@@ -137,7 +138,7 @@ export class Caller {
         return await this.#set(request, options);
       case 'cas': {
         const all = { ...options, ...expiryOf(request) };
-        return writeResultOf(await store.cas(key, expected ?? undefined, value ?? undefined, all));
+        return writeResultOf(await store.cas(key, expected ?? undefined, value ?? deletion, all));
       }
       case 'expire':
         return doneIf(await store.expire(key, request.ttlMs ?? 0, options));
@@ -284,7 +285,7 @@ function failureOf(
   if (!isRaftError(error)) throw error;
   const response = { type, error: error.code } as const;
   if (onlyReads) return { answer: response };
-  if (onceKey && error.code === 'RAFT_INVALID_OPTION') {
+  if (onceKey && error.code === 'RAFT_INVALID_OPTION' && error.details['option'] !== 'keepTtl') {
     return { answer: { type: 'fail', error: keyUsed } };
   }
   if (error.details.outcome !== 'rejected') {

@@ -95,7 +95,11 @@ export class SafeCalls {
     return prng.pick<() => Request>([
       () => this.#set(prng, key),
       () => ({ ...this.#set(prng, key), ifPresent: true }),
-      () => ({ ...this.#set(prng, key), op: 'cas', expected }),
+      () => {
+        // A `cas` that expects no key cannot keep a TTL.
+        const { keepTtl, ...set } = this.#set(prng, key);
+        return { ...set, ...(keepTtl && expected !== null && { keepTtl }), op: 'cas', expected };
+      },
       () => ({ op: 'increment', key, value: 1 }),
       () => ({ op: 'expire', key, ttlMs: drawTtl(prng) }),
       () => ({ op: 'persist', key }),

@@ -6,7 +6,13 @@
  * them: `deleteMany`, a range `delete`, `getMany`, `atomic()` or `setMany`. All other requests, and
  * those marked `isInteractive`, use `store.transaction` with a callback.
  */
-import type { BasicStore, Store, TransactionOptions, WriteOptions } from '../../api/store.js';
+import type {
+  BasicStore,
+  IdempotencyKey,
+  Store,
+  TransactionOptions,
+  WriteOptions,
+} from '../../api/store.js';
 import type { SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import type { Request } from './request.js';
@@ -47,8 +53,14 @@ export async function transact(
     if (run.error) throw run.error;
     run.results = found;
     return found;
-  }, options as TransactionOptions);
+  }, withFingerprint(options));
   return { answer: { type: 'ok', results } };
+}
+
+/** A transaction's idempotency key needs a fingerprint, whether or not the request has one. */
+function withFingerprint({ once, ...options }: WriteOptions): TransactionOptions {
+  if (once === undefined) return options;
+  return { ...options, once: { fingerprint: null, ...(once as IdempotencyKey) } };
 }
 
 /**

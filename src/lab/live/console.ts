@@ -8,6 +8,7 @@
 
 import { describe, nameAdvice } from '../../base/options/options.js';
 import { printable } from '../../base/runtime/printable.js';
+import { overwrite } from '../values/overwrite.js';
 import {
   type Arguments,
   amountIn,
@@ -120,8 +121,8 @@ export class Console implements Disposable {
     set: async (call) => {
       const key = changeableKey('set', singleKey(call));
       const value = valueIn(call, codecOf(this.#cluster.client));
-      const options = { ...call.at, timeoutMs, keepTtl: true };
-      const { revision } = await this.#cluster.set(key, value, options);
+      const options = { ...call.at, timeoutMs };
+      const { revision } = await overwrite(this.#cluster, [key, value], options);
       return `OK (revision ${revision})`;
     },
     delete: async (call) => {

@@ -13,7 +13,7 @@
 
 import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
-import { anyRevision, commandFlag, op } from '../../protocol/command.js';
+import { anyRevision, commandFlag, existingRevision, op } from '../../protocol/command.js';
 import { userRulesFormat } from '../../protocol/encoding/rules.js';
 import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
@@ -72,7 +72,9 @@ export function problemWith(
       if (!hasLease(contents, command.argument(1))) return outcome.leaseEnded;
       return capacityProblem(contents, command, added);
     case op.update:
-      if (!hasRevision(contents, command)) return outcome.mismatch;
+      if (command.argument(0) === existingRevision) {
+        if (contents.records.newest(contents.keyOf(command)) === 0) return outcome.absent;
+      } else if (!hasRevision(contents, command)) return outcome.mismatch;
       return capacityProblem(contents, command, added);
     case op.once:
       return capacityProblem(contents, command, added);

@@ -2,6 +2,7 @@
  * Tests writes that depend on the current value: conditions, `cas` and `increment`. `../suite.ts`
  * runs these tests on every kind of store.
  */
+import { deletion } from '../../../src/api/basic-store.js';
 import type { SetOptions } from '../../../src/api/store.js';
 import { codeOf, type Fact } from './stage.js';
 
@@ -105,8 +106,8 @@ export function testConditions(fact: Fact): void {
       t.like(await store.cas('a', undefined, 2), { succeeded: false, entry: { value: { n: 1 } } });
       t.like(await store.cas('a', { n: 2 }, 2), { succeeded: false, entry: { value: { n: 1 } } });
       t.like(await store.cas('a', { n: 1 }, 2), { succeeded: true });
-      t.like(await store.cas('a', 2, undefined), { succeeded: true });
-      t.like(await store.cas('a', undefined, undefined), { succeeded: true });
+      t.like(await store.cas('a', 2, deletion), { succeeded: true });
+      t.like(await store.cas('a', undefined, deletion), { succeeded: true });
       t.is(await store.get('a'), undefined);
     },
   );

@@ -11,7 +11,9 @@ export function testDestructuring(fact: Fact): void {
     const members = Object.keys(storeCalls);
 
     await store.transaction((tx) => callDestructured(t, tx, members, storeCalls));
-    await store.transaction(({ set }) => set('a', 1), { once: 'destructured' });
+    await store.transaction(({ set }) => set('a', 1), {
+      once: { key: 'destructured', fingerprint: null },
+    });
 
     t.is(await store.get('a'), 1);
   });

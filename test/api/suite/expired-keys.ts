@@ -42,7 +42,7 @@ export const callsOnExpiredKey: Record<string, Case> = {
   count: [(store) => store.count({ prefix }), 2],
   expire: [(store) => store.expire(key, 60_000), false],
   persist: [(store) => store.persist(key), false],
-  keepTtl: [(store) => store.set(key, 1, { keepTtl: true }).then(() => store.ttl(key)), Infinity],
+  keepTtl: [(store) => succeeds(store.set(key, 1, { keepTtl: true })), false],
   ifAbsent: [(store) => isNew(store, store.set(key, 1, { ifAbsent: true })), true],
   ifPresent: [(store) => succeeds(store.set(key, 1, { ifPresent: true })), false],
   ifRevision: [(store, ifRevision) => succeeds(store.set(key, 1, { ifRevision })), false],

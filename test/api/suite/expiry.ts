@@ -52,7 +52,7 @@ export function testExpiry(fact: Fact): void {
         (options) => store.transaction((tx) => tx.set('a', 1, options)),
       ];
       await using lease = await store.lease();
-      await store.set('a', 1, { keepTtl: true });
+      await store.set('a', 1);
 
       for (const write of writes) {
         const seen = [];

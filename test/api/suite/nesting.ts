@@ -283,7 +283,7 @@ function testPendingReads(fact: Fact): void {
       await store.transaction(addOne);
       await store.transaction(async (tx) => addOne(tx));
       await store.transaction(async (tx) => tx.get('other').then(() => addOne(tx)));
-      await store.transaction(addOne, { once: 'key' });
+      await store.transaction(addOne, { once: { key: 'key', fingerprint: null } });
 
       t.is(await store.get('n'), 4);
     },

@@ -58,7 +58,8 @@ export function testOnce(fact: Fact): void {
         await begin();
 
         let repeats = 0;
-        const once = { key: name, onRepeat: () => (repeats += 1) };
+        const key = name === 'transaction' ? { key: name, fingerprint: 1 } : name;
+        const once = { ...(key === name ? { key } : key), onRepeat: () => (repeats += 1) };
         const first = await write(store, { once });
         t.is(repeats, 0, name);
         t.deepEqual(withoutRevisions(first), withoutRevisions(usual), name);
@@ -67,7 +68,7 @@ export function testOnce(fact: Fact): void {
         await store.atomic().delete('a').set('b', 'x').set('c', 9).set('x', 0).commit();
         const before = await all(store.entries());
 
-        t.deepEqual(await write(other, { once: name }), first, name);
+        t.deepEqual(await write(other, { once: key }), first, name);
         t.deepEqual(await write(other, { once }), first, name);
         t.is(repeats, 1, name);
         t.deepEqual(await all(store.entries()), before, name);
@@ -83,7 +84,7 @@ export function testOnce(fact: Fact): void {
 
       const counts = await Promise.all(
         Array.from({ length: 24 }, async (_, at) => {
-          await clients[at % 2].transaction(charge, { once: 'order' });
+          await clients[at % 2].transaction(charge, { once: { key: 'order', fingerprint: null } });
           return await clients[at % 2].increment('n', 1, { once: `visit/${at % 3}` });
         }),
       );
@@ -122,7 +123,9 @@ export function testOnce(fact: Fact): void {
       };
 
       await Promise.all(
-        Array.from({ length: 10 }, (_, at) => store.transaction(add, { once: `${at}` })),
+        Array.from({ length: 10 }, (_, at) =>
+          store.transaction(add, { once: { key: `${at}`, fingerprint: null } }),
+        ),
       );
 
       t.deepEqual([await store.get('n'), runs], [10, 10]);
@@ -146,7 +149,7 @@ export function testOnce(fact: Fact): void {
         });
         // The fingerprint replaces the comparison of arguments, which may contain a timestamp.
         t.deepEqual(await call({ key, fingerprint: { amount: 10 } }, 'later'), first);
-        t.deepEqual(await call(key, key), first);
+        if (key !== 'transaction') t.deepEqual(await call(key, key), first);
         t.is(await store.get('a'), key);
       }
       await store.increment('n', 1, { once: 'bare' });
@@ -155,6 +158,15 @@ export function testOnce(fact: Fact): void {
       t.is(await codeOf(other), 'RAFT_INVALID_OPTION');
     },
   );
+
+  fact('the idempotency key of a transaction needs a fingerprint', async (t, { store }) => {
+    for (const once of ['order/7', { key: 'order/7' }, { key: 'order/7', ttlMs: 60_000 }]) {
+      await t.throwsAsync(
+        store.transaction(() => t.fail(), { once }),
+        { code: 'RAFT_INVALID_OPTION', message: /once: \{ key: 'order\/7', fingerprint: / },
+      );
+    }
+  });
 
   fact('a different atomic write with a used idempotency key is rejected', async (t, { store }) => {
     await store.set('stock', 5);
@@ -210,7 +222,10 @@ export function testOnce(fact: Fact): void {
     async (t, { store }) => {
       await store.set('a', 'text');
       const fail = () => Promise.reject(new Error('no credit'));
-      t.regex(await codeOf(() => store.transaction(fail, { once: 't' })), /no credit/);
+      t.regex(
+        await codeOf(() => store.transaction(fail, { once: { key: 't', fingerprint: null } })),
+        /no credit/,
+      );
       t.is(await codeOf(() => store.increment('a', 1, { once: 'i' })), 'RAFT_NOT_A_NUMBER');
       const write = (check) => store.atomic().check(check).set('a', 1).commit({ once: 'a' });
       t.false((await write({ key: 'a' })).succeeded);
@@ -219,7 +234,10 @@ export function testOnce(fact: Fact): void {
 
       t.true(first.succeeded);
       t.deepEqual(await write(await store.entry('a')), first);
-      t.is(await store.transaction(() => 'paid', { once: 't' }), 'paid');
+      t.is(
+        await store.transaction(() => 'paid', { once: { key: 't', fingerprint: null } }),
+        'paid',
+      );
       t.is(await store.increment('a', 1, { once: 'i' }), 2);
       await store.set('a', 'text');
       t.is(await store.increment('a', 1, { once: 'i' }), 2);
@@ -232,7 +250,7 @@ export function testOnce(fact: Fact): void {
       const { revision } = await store.atomic().commit();
       await using watch = store.watch({ prefix: '' }, { since: revision });
       await store.increment('a', 1, { once: 'first' });
-      await store.transaction(() => 1, { once: 'second' });
+      await store.transaction(() => 1, { once: { key: 'second', fingerprint: null } });
       await store.set('z', 1);
 
       t.deepEqual(await all(store.keys()), ['a', 'z']);
@@ -274,7 +292,7 @@ export function testOnce(fact: Fact): void {
       }
       const unkept = (tx) => tx.set('a', 1) ?? (() => {});
       t.is(
-        await codeOf(() => store.transaction(unkept, { once: 'f' })),
+        await codeOf(() => store.transaction(unkept, { once: { key: 'f', fingerprint: null } })),
         'RAFT_VALUE_NOT_CLONEABLE',
       );
       t.is(await store.count(), 0);

@@ -9,7 +9,10 @@ import type { Fact } from './stage.js';
 const writes = [
   (store, key, at) => [store.set(key, at), () => at],
   (store, key, at) => [store.set(key, at, { ttlMs: 600_000 }), () => at],
-  (store, key, at) => [store.set(key, at, { keepTtl: true }), () => at],
+  (store, key, at) => [
+    store.set(key, at, { keepTtl: true }),
+    (was) => (was === undefined ? was : at),
+  ],
   (store, key, at) => [store.set(key, at, { ifAbsent: true }), (was) => was ?? at],
   (store, key, at) => [store.setMany(Object.entries({ [key]: at, other: at })), () => at],
   (store, key, at) => [store.atomic().set(key, at).commit(), () => at],

@@ -158,15 +158,16 @@ function testTtls(fact: Fact): void {
         add: (tx, key) => tx.increment(key),
         addTtl: (tx, key) => tx.increment(key, 1, { ttlMs: 4 * hour }),
       };
+      const code = 'RAFT_INVALID_OPTION';
       // The remaining hours for a key that had a one-hour TTL, and for a key that did not exist.
       const expected = {
-        keep: [1, Infinity],
-        'keep keep': [1, Infinity],
+        keep: [1, code],
+        'keep keep': [1, code],
         'ttl keep': [2, 2],
         'lease keep': [3, 3],
         'set keep': [Infinity, Infinity],
-        'delete keep': [Infinity, Infinity],
-        'ttl delete keep': [Infinity, Infinity],
+        'delete keep': [code, code],
+        'ttl delete keep': [code, code],
         'keep ttl keep keep': [2, 2],
         'ttl keep set': [Infinity, Infinity],
         'add keep': [1, Infinity],
@@ -175,7 +176,7 @@ function testTtls(fact: Fact): void {
         'addTtl keep add keep': [1, 4],
         'addTtl add': [1, 4],
         'add addTtl': [1, Infinity],
-        'keep addTtl': [1, Infinity],
+        'keep addTtl': [1, code],
         'set addTtl keep': [Infinity, Infinity],
         'ttl add keep': [2, 2],
         'delete addTtl keep': [4, 4],
@@ -186,15 +187,12 @@ function testTtls(fact: Fact): void {
         { ttlMs: hour },
       );
 
-      await store.transaction((tx: Transaction) => {
-        for (const name of cases) {
-          for (const step of name.split(' ')) {
-            for (const age of ['old', 'new']) steps[step](tx, `${age} ${name}`);
-          }
-        }
-      });
-
-      const hoursOf = async (key: string) => Math.round((await store.ttl(key)) / hour);
+      const hoursOf = async (key: string) => {
+        const [, ...names] = key.split(' ');
+        const run = (tx: Transaction) => names.map((step) => steps[step](tx, key));
+        const end = await codeOf(() => store.transaction(run));
+        return end === 'done' ? Math.round((await store.ttl(key)) / hour) : end;
+      };
       const found = cases.map(async (name) => [
         name,
         [await hoursOf(`old ${name}`), await hoursOf(`new ${name}`)],

@@ -13,9 +13,14 @@ test("a duplicate transaction returns the original's result, even if its callbac
     return 'receipt';
   };
   const late = async (tx) => {
-    await cluster.writer.transaction(pay, { once: 'order' });
+    await cluster.writer.transaction(pay, { once: { key: 'order', fingerprint: null } });
     return await pay(tx);
   };
 
-  t.is(await cluster.run(cluster.reader.transaction(late, { once: 'order' })), 'receipt');
+  t.is(
+    await cluster.run(
+      cluster.reader.transaction(late, { once: { key: 'order', fingerprint: null } }),
+    ),
+    'receipt',
+  );
 });

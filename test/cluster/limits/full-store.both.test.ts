@@ -103,8 +103,11 @@ test.serial(
     await t.throwsAsync(cluster.lease({ reserveBytes: 127 }), full);
     await cluster.lease({ reserveBytes: 128 });
     const count = (tx) => tx.increment('done');
-    await t.throwsAsync(cluster.transaction(count, { once: 'x', reserveBytes: 0 }), full);
-    await cluster.transaction(count, { once: 'x', reserveBytes: 200 });
+    await t.throwsAsync(
+      cluster.transaction(count, { once: { key: 'x', fingerprint: null }, reserveBytes: 0 }),
+      full,
+    );
+    await cluster.transaction(count, { once: { key: 'x', fingerprint: null }, reserveBytes: 200 });
 
     t.is(await cluster.get('done'), 2);
     t.is(await cluster.count({ prefix: 'longer/' }), 2);

@@ -52,9 +52,20 @@ export class ReferenceStore {
       .sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
   }
 
+  #hasNoTtlToKeep(step: SeenStep, earlier: readonly SeenStep[]): boolean {
+    if (step.op !== 'set' || !step.keepTtl) return false;
+    const last = earlier.findLast(
+      (one) =>
+        ['set', 'increment', 'delete'].includes(one.op) && 'key' in one && one.key === step.key,
+    );
+    return last ? last.op === 'delete' : !this.entry(step.key);
+  }
+
   commit(steps: readonly SeenStep[]): Outcome {
-    const isRefused = steps.some(
-      (step) => step.op === 'check' && (this.entry(step.key)?.revision ?? 0) !== step.revision,
+    const isRefused = steps.some((step, at) =>
+      step.op === 'check'
+        ? (this.entry(step.key)?.revision ?? 0) !== step.revision
+        : this.#hasNoTtlToKeep(step, steps.slice(0, at)),
     );
     const none = steps.map(() => null);
     if (isRefused) return { succeeded: false, revision: this.revision, results: none };

@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { deletion } from '../../../src/api/basic-store.js';
 import type {
   Atomic,
   CallOptions,
@@ -20,6 +21,7 @@ import type {
   WriteOptions,
   WriteResult,
 } from '../../../src/api/store.js';
+import { noTtlToKeep } from '../../../src/api/store-errors.js';
 import { isRaftError, RaftError, type Settled } from '../../../src/base/errors.js';
 import type { Prng } from '../../../src/base/prng.js';
 import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
@@ -156,7 +158,7 @@ class FaultyStore {
   cas(
     key: string,
     expected: Json | undefined,
-    value: Json | undefined,
+    value: Json | typeof deletion,
     options: WriteOptions,
   ): Promise<WriteResult> {
     return this.#around(() => {
@@ -164,7 +166,7 @@ class FaultyStore {
       const isMatch = JSON.stringify(found) === JSON.stringify(expected);
       if (!isMatch && !this.#shows('dirty cas')) return this.#refusal();
       return this.#write([
-        value === undefined ? { op: 'delete', key } : { op: 'set', key, value, ...options },
+        value === deletion ? { op: 'delete', key } : { op: 'set', key, value, ...options },
       ]);
     }, options);
   }
@@ -219,7 +221,7 @@ class FaultyStore {
       const written = new Set<string>();
       const write = (step: SeenStep & { key: string }): void => {
         written.add(step.key);
-        copy.commit([this.#leased(step)]);
+        if (!copy.commit([this.#leased(step)]).succeeded) throw noTtlToKeep(step.key);
       };
       const read: SeenRange[] = [];
       const list = ({ limit, reverse, ...range }: SeenRange & RangeOptions) => {

@@ -162,7 +162,7 @@ soak(
         if ((await tx.count({ prefix: 'seat/' })) < 2) tx.set(`seat/${guest}`, true);
         tx.increment('requests');
       };
-      return persist(() => store.transaction(code, { once: guest }));
+      return persist(() => store.transaction(code, { once: { key: guest, fingerprint: null } }));
     };
 
     await simulate({ seeds: 3, faults: ['lost-reply'] }, async ({ run }) => {

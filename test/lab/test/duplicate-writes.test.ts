@@ -23,7 +23,8 @@ const writes = [
   (store) => store.expire('a', 60_000, { once: 'expire' }),
   (store) => store.delete('b', { once: 'delete' }),
   (store) => store.atomic().set('c', 1).commit({ once: 'commit' }),
-  (store) => store.transaction((tx) => tx.set('d', 1), { once: 'transaction' }),
+  (store) =>
+    store.transaction((tx) => tx.set('d', 1), { once: { key: 'transaction', fingerprint: null } }),
 ];
 
 test.serial(

@@ -6,10 +6,10 @@
 
 import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
-import type { SetOptions } from '../../../api/store.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
 import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { overwrite } from '../../../lab/values/overwrite.js';
 import { codecOfBytes } from '../../../lab/values/value-json.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -103,14 +103,12 @@ async function run(
   await using target = await openTarget(flags, 'write', signal);
   const value = await valueFor(target);
   const { ttlMs, ifRevision, ifAbsent } = flags;
-  const keepTtl = ttlMs === undefined && !flags.persist && !ifAbsent;
-  const conditions = {
-    ttlMs,
-    keepTtl,
-    ifAbsent,
-    ...(ifRevision !== undefined && { ifRevision }),
-  } as SetOptions;
-  const writing = target.store.set(key, value, { ...conditions, signal });
+  const keepTtl = ttlMs === undefined && !flags.persist && !ifAbsent && ifRevision !== 0;
+  const conditions = { ...(ttlMs && { ttlMs }), ...(ifRevision !== undefined && { ifRevision }) };
+  const writing =
+    keepTtl && ifRevision === undefined
+      ? overwrite(target.store, [key, value], { signal })
+      : target.store.set(key, value, { ...conditions, keepTtl, ifAbsent, signal });
   const { succeeded, revision, entry } = await warnIfOutcomeUnknown(writing, { stderr, signal });
   if (succeeded) {
     stdout.write(`${revision}\n`);

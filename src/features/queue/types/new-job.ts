@@ -31,9 +31,9 @@ export interface JobOptions {
   readonly keepMs?: number | undefined;
   /**
    * The name of the job's group, up to 256 bytes long. Jobs in the same group run one at a time, in
-   * the order in which they were added.
+   * the order in which they were added. Default: `null`, for no group.
    */
-  readonly group?: string | undefined;
+  readonly group?: string | null;
 }
 
 /** The options of `queue.addMany`. They apply to every job in the list. */

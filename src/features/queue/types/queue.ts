@@ -50,12 +50,12 @@ export interface WorkLimits {
    * The maximum number of jobs that run concurrently, across all workers. A handler that keeps
    * running after its job has timed out no longer counts. Default: no limit.
    */
-  readonly activeMax?: number | undefined;
+  readonly activeMax?: number;
   /**
    * The rate limit: the maximum number of job attempts that start within any `windowMs`. Applies
    * across all workers, and requires `windowMs`. Default: no limit.
    */
-  readonly startsMax?: number | undefined;
+  readonly startsMax?: number;
   /** The length of the rate limit's sliding window, in milliseconds. Requires `startsMax`. */
   readonly windowMs?: number | undefined;
 }

@@ -188,6 +188,14 @@ export class Translation {
       if (!('key' in part)) return [];
       return conditionsOfStep(part).map((one) => ({ key: this.keys.of(part.key), ...one }));
     });
+    for (const [at, part] of parts.entries()) {
+      if (part.op !== 'set' || !part.keepTtl) continue;
+      // `keepTtl` requires a key that exists, or that an earlier step creates.
+      const isCreated = parts
+        .slice(0, at)
+        .some((one) => (one.op === 'set' || one.op === 'increment') && one.key === part.key);
+      if (!isCreated) conditions.push({ key: this.keys.of(part.key), has: 'value' });
+    }
     const own = this.keys.of(key);
     if (op === 'cas' || ifAbsent) conditions.push({ key: own, value: this.values.of(expected) });
     if (op === 'expire' || ifPresent) conditions.push({ key: own, has: 'value' });

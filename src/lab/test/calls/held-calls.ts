@@ -5,6 +5,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
+import { deletion } from '../../../api/basic-store.js';
 import { type Codec, codecs } from '../../../api/codec.js';
 import { isPlain } from '../../../base/options/fields.js';
 import type { Clock } from '../../../base/time/clock.js';
@@ -90,7 +91,7 @@ export class HeldCalls {
  */
 export function copyArguments({ method, args }: Step, codec: Codec): unknown[] | undefined {
   const copyValue = (value: unknown): unknown =>
-    value === undefined ? value : codec.decode(codec.encode(value as Value));
+    value === undefined || value === deletion ? value : codec.decode(codec.encode(value as Value));
   const copyPair = ([key, value]: unknown[]): unknown => [copy(key), copyValue(value)];
   try {
     return args.map((arg, at) => {

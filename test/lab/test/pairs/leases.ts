@@ -1,8 +1,10 @@
 /**
  * Provides pairs of buggy and correct programs that hold a role or registration for a limited time.
  */
+
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { deletion } from '../../../../src/api/basic-store.js';
 import { onEach, onEtcd, type Pair, repeatOn, restarting } from './pair.js';
 
 const leaseMs = 15_000;
@@ -66,7 +68,7 @@ const overwritingHeartbeat: Pair = {
         }
         renewedMs = startMs;
       }
-      await store.cas('owner', name, undefined);
+      await store.cas('owner', name, deletion);
     });
   },
   wrong: async (store, name, ttlMs) =>

@@ -2,8 +2,10 @@
  * Provides pairs of buggy and correct programs that need mutual exclusion, using either balsa's
  * locks or homemade ones.
  */
+
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { deletion } from '../../../../src/api/basic-store.js';
 import { ignoreOutage, minuteMs, onEach, type Pair, persist, repeatOn } from './pair.js';
 
 const foreignRelease: Pair = {
@@ -28,7 +30,7 @@ const foreignRelease: Pair = {
   async wrong(store, name) {
     if ((await store.get('lock')) === name) await store.delete('lock');
   },
-  correct: (store, name) => store.cas('lock', name, undefined),
+  correct: (store, name) => store.cas('lock', name, deletion),
 };
 
 const staleTakeover: Pair = {
@@ -88,7 +90,7 @@ const orphanedLock: Pair = {
       for (const run of ['run/1', 'run/2', 'run/3']) {
         if (await tryLock(store, run)) {
           await store.set(`report/${run}`, 'done').catch(ignoreOutage);
-          await persist(() => store.cas('lock', run, undefined));
+          await persist(() => store.cas('lock', run, deletion));
         }
         await sleep(10 * minuteMs);
       }
@@ -100,7 +102,7 @@ const orphanedLock: Pair = {
       return (await store.set('lock', run, { ifAbsent: true })).succeeded;
     } catch (error) {
       ignoreOutage(error);
-      await store.cas('lock', run, undefined).catch(ignoreOutage);
+      await store.cas('lock', run, deletion).catch(ignoreOutage);
       return false;
     }
   },
@@ -121,10 +123,10 @@ const confirmedRelease: Pair = {
     });
   },
   async wrong(store, name) {
-    await store.cas('lock', name, undefined);
+    await store.cas('lock', name, deletion);
     return !(await store.has('lock'));
   },
-  correct: async (store, name) => (await store.cas('lock', name, undefined)).succeeded,
+  correct: async (store, name) => (await store.cas('lock', name, deletion)).succeeded,
 };
 
 export const locks = [
