@@ -70,7 +70,7 @@ app.use(
   rateLimit({
     windowMs: 15 * 60_000,
     limit: Number(RATE_LIMIT),
-    store: new RateLimitStore(store, { timeoutMs }),
+    store: new RateLimitStore(store, { namespace: 'visitors', timeoutMs }),
   }),
 );
 app.use(

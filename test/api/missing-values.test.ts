@@ -67,7 +67,7 @@ test.serial("':memory:' opens an empty store and creates no file", async (t) => 
     await using store = await open();
     t.is(await store.increment('opened'), 1);
   }
-  const driver = balsaDriver({ dataDir: ':memory:', storeOptions: small });
+  const driver = balsaDriver({ namespace: 'default', dataDir: ':memory:', storeOptions: small });
   await driver.setItem('a', '1', {});
   t.is(await driver.getItem('a', {}), '1');
   await driver.dispose();

@@ -77,7 +77,7 @@ async function verdict() {
 export async function tour() {
   const patient = { requestTimeoutMs: 200_000 };
   const store = await openStore({ dataDir: process.env.DATA_DIR, shared: true, ...patient });
-  const limiter = new RateLimitStore(store);
+  const limiter = new RateLimitStore(store, { namespace: 'default' });
   limiter.init({ windowMs: 60_000 });
   return {
     threads: await once(openStore(patient)),
@@ -86,9 +86,9 @@ export async function tour() {
     etcd: [await onEtcd(), await onEtcd()].join(),
     queue: await job(store),
     fastifySession: await session(new FastifySessionStore(store)),
-    keyv: await served(new KeyvStore(store)),
-    level: await served(new BalsaLevel(store), 'put'),
-    unstorage: await served(balsaDriver({ store }), 'setItem', 'getItem'),
+    keyv: await served(new KeyvStore(store, { namespace: 'default' })),
+    level: await served(new BalsaLevel(store, { namespace: 'default' }), 'put'),
+    unstorage: await served(balsaDriver({ namespace: 'default', store }), 'setItem', 'getItem'),
     hits: (await limiter.increment('client')).totalHits,
     page: await page(),
     verdict: await verdict(),

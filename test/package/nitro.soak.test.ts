@@ -23,7 +23,7 @@ for (const { title, settings, hasGrpc } of [
   { title: 'externals.inline', settings: { externals: { inline: ['balsa'] } }, hasGrpc: true },
 ]) {
   test.serial(`a Nitro application that bundles balsa works with ${title}`, async (t) => {
-    const storage = { data: { driver: 'balsa/unstorage', dataDir: 'items' } };
+    const storage = { data: { driver: 'balsa/unstorage', dataDir: 'items', namespace: 'data' } };
     const config = { compatibilityDate: '2025-01-01', sourceMap: false, storage, ...settings };
     const all = { ...files, 'nitro.config.js': `export default ${JSON.stringify(config)};` };
     const cwd = await application(t, { framework: 'nitro', files: all, hasGrpc });

@@ -35,7 +35,7 @@ const typed = `
   await using watch = store.watch('ann');
   for await (const { changes } of watch) changes[0]?.value?.name.length;
   const plain: [Store, BalsaStore, Store<User>] = [store, store.unref(), await connect<User>()];
-  new KeyvStore(store);
+  new KeyvStore(store, { namespace: 'default' });
   const countUsers = (tx: import('balsa').Transaction) => tx.count({ prefix: 'user/' });
   (given: Store) => given.withLock('l', (locked) => locked.transaction(countUsers));
   (await openStore<User>({ dataDir: '.', shared: true })).isHost;
@@ -86,7 +86,7 @@ const own = `
     close(): Promise<void>;
     [Symbol.asyncDispose](): Promise<void>;
   }
-  new KeyvStore(new Own());
+  new KeyvStore(new Own(), { namespace: 'default' });
   export const serial = ({ once }: b.WriteOptions): number | undefined => once?.serial;
 `;
 

@@ -30,7 +30,7 @@ test('the internal records of the cache, queue, adapters and idempotency keys us
   await cache.set('small', bytes);
   await cache.set('chunks', Buffer.alloc(2 ** 20));
   await openQueue(store, 'q').add({ id: 1 });
-  await new BalsaLevel(store, { valueEncoding: 'buffer' }).put('k', bytes);
+  await new BalsaLevel(store, { namespace: 'default', valueEncoding: 'buffer' }).put('k', bytes);
   await store.set('a', 1, { once: 'set' });
   await store.increment('a', 1, { once: { key: 'increment', fingerprint: bytes } });
   await store.cas('a', 0, 1, { once: 'failure' });

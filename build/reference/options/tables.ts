@@ -20,8 +20,8 @@ import { appliedOptions, leaderOptions } from '../../../src/cluster/waits.js';
 import { etcdOptions } from '../../../src/etcd/options.js';
 import { placementOptions } from '../../../src/features/adapters/entries/placement.js';
 import {
-  adapterOptions,
   levelOptions,
+  rateLimitOptions,
   sessionStoreOptions,
   timeoutOptions,
 } from '../../../src/features/adapters/options.js';
@@ -129,7 +129,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   ClientFaultOptions: limitsOf(clientFaultOptions),
   TimeoutOptions: limitsOf(timeoutOptions),
   BoundOptions: limitsOf({ bytesMax: placementOptions.bytesMax }),
-  AdapterOptions: limitsOf(adapterOptions),
+  AdapterOptions: limitsOf(rateLimitOptions),
   LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),
   SocketIoOptions: limitsOf(socketIoOptions),

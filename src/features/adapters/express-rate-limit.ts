@@ -35,9 +35,7 @@ import {
   valueToJson,
   whenOpen,
 } from './namespace.js';
-import { hasNamespace, NamespaceClaim } from './namespace-claim.js';
-import { type AdapterOptions, adapterOptions } from './options.js';
-import { isReload, type Origin, originOf, placeOf } from './origin.js';
+import { type AdapterOptions, rateLimitOptions } from './options.js';
 
 export type { AdapterOptions };
 
@@ -98,14 +96,13 @@ const windowOption = decimal({ min: Number.MIN_VALUE });
  * A store for express-rate-limit that keeps request counts in a balsa store.
  *
  * A client's window begins with its first request. Create a separate `RateLimitStore` for each
- * limiter. Limiters with the same `windowMs` each need their own `namespace`, and share their
- * counts if you pass the same one.
+ * limiter. Limiters with the same `namespace` and `windowMs` share their counts, in all processes.
  *
  * Each client takes two keys in the store. One expires with the client's window, and the other 10
  * seconds later.
  *
  * @example
- * const counts = new RateLimitStore(store, { timeoutMs: 1_000 });
+ * const counts = new RateLimitStore(store, { namespace: 'api', timeoutMs: 1_000 });
  * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: counts }));
  */
 export class RateLimitStore {
@@ -114,29 +111,22 @@ export class RateLimitStore {
    * because the counts are shared with other processes.
    */
   readonly localKeys: boolean = false;
-  readonly #store: BasicStore | PromiseLike<BasicStore>;
-  readonly #hasNamespace: boolean;
-  #opening: Promise<OpenedStore>;
+  readonly #opening: Promise<OpenedStore>;
   readonly #writes = new KeyQueues();
   readonly #batches = new Map<string, Batch>();
   readonly #namespacePrefix: string;
   readonly #limit: AdapterCalls;
   #windowMs: number | undefined;
-  /** The code that called `init` last. */
-  #origin: Origin | undefined;
-  #claim: NamespaceClaim | undefined;
 
   /**
    * Creates an express-rate-limit store backed by `store`. The adapter never closes `store`. Throws
-   * `RAFT_INVALID_OPTION` if an argument is invalid.
+   * `RAFT_INVALID_OPTION` if an argument is invalid, or without a `namespace`.
    */
-  constructor(store: BasicStore | PromiseLike<BasicStore>, options: AdapterOptions = {}) {
+  constructor(store: BasicStore | PromiseLike<BasicStore>, options: AdapterOptions) {
     checkFramework('express-rate-limit');
-    const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
+    const { namespace, timeoutMs } = checkOptions(rateLimitOptions, options ?? {});
     this.#limit = new AdapterCalls(timeoutMs);
     this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
-    this.#store = store;
-    this.#hasNamespace = hasNamespace(options);
     this.#opening = whenOpen(store, 'express-rate-limit');
   }
 
@@ -151,31 +141,17 @@ export class RateLimitStore {
   /**
    * Initializes the adapter with the limiter's options. express-rate-limit calls this method.
    *
-   * Throws `RAFT_INVALID_OPTION` unless `windowMs` is greater than 0, if another limiter on the same
-   * store has this `windowMs` and neither has a `namespace`, or if this adapter already serves a
-   * limiter with another `windowMs`. Until `init` has succeeded, the other methods reject with the
-   * same code.
+   * Throws `RAFT_INVALID_OPTION` unless `windowMs` is greater than 0, or if this adapter already
+   * serves a limiter with another `windowMs`. Until `init` has succeeded, the other methods reject
+   * with the same code.
    */
   init(options: { readonly windowMs: number }): void {
     const windowMs = checkOption(windowOption, 'windowMs', options?.windowMs);
-    const origin = originOf(RateLimitStore.prototype.init);
-    try {
-      if (this.#origin && windowMs !== this.#windowMs && !isReload(this.#origin, origin)) {
-        throw reusedError();
-      }
-      const claim = new NamespaceClaim(origin, `rate limiter with a 'windowMs' of ${windowMs}`, {
-        // A limiter has no `close` method, so the claim passes to a later limiter that is created
-        // at the same place with the same `limit`, as happens when the routes are rebuilt.
-        signature: `${placeOf(origin)} ${String(Object(options).limit)}`,
-        mayOverlap: false,
-      });
-      if (!this.#hasNamespace) this.#opening = claim.takeIn(this.#store, this.#opening);
-      this.#claim = claim;
-    } catch (error) {
+    if (this.#windowMs !== undefined && windowMs !== this.#windowMs) {
+      const error = reusedError();
       throwOnNextRead(this, 'resetKey', error);
       throw error;
     }
-    this.#origin = origin;
     this.#windowMs = windowMs;
   }
 
@@ -184,7 +160,6 @@ export class RateLimitStore {
    * window.
    */
   async get(key: string): Promise<RateLimitHits | undefined> {
-    this.#claim?.use();
     return await this.#limit.run(async (call) => {
       const opened = bindToCall(call, await this.#opening);
       const window = await this.#findWindow(opened, clientKeyOf(key));
@@ -199,7 +174,6 @@ export class RateLimitStore {
    * a new window if the client has none. Concurrent requests get distinct counts.
    */
   async increment(key: string): Promise<RateLimitHits> {
-    this.#claim?.use();
     const name = clientKeyOf(key);
     const { total, endsAt, size, position } = await this.#addToBatch(
       `+${name}`,

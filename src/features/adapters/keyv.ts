@@ -17,6 +17,7 @@ import {
   checkOptions,
   describe,
   invalidValue,
+  optionError,
   rejectExtraOptions,
 } from '../../base/options/options.js';
 import { suggestion } from '../../base/options/similar-names.js';
@@ -34,12 +35,19 @@ import {
   sharedAdapterError,
 } from './keyv-layouts.js';
 import { bindToCall, namespaceOption, whenOpen, writeInGroups } from './namespace.js';
-import type { BoundOptions, TimeoutOptions } from './options.js';
+import { type BoundOptions, missingNamespace, type TimeoutOptions } from './options.js';
 
 export type { BoundOptions, TimeoutOptions };
 
 /** The options of a `KeyvStore`. Set the namespace and the TTL on Keyv itself. */
-export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {}
+export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {
+  /**
+   * Pass `'default'` to use the entries of a Keyv instance that has no namespace, such as those that
+   * balsa 0.8.0 or earlier stored. All instances that do so share their entries. Pass any other
+   * name to Keyv itself, whose namespace takes precedence over this option.
+   */
+  readonly namespace?: 'default';
+}
 
 /**
  * A stored value, as returned by `KeyvStore.get()`. Keyv may have wrapped the value in
@@ -89,20 +97,25 @@ const capabilities: KeyvCapabilities = {
   expires: true,
 };
 
+const optionNames = ['timeoutMs', 'bytesMax', 'namespace'];
 const listOfKeys = anyList<string>('keys');
 const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl } objects');
 
 /**
  * A storage adapter for Keyv, up to version 6, that keeps entries in a balsa store. Create a
- * separate `KeyvStore` for each `Keyv` instance.
+ * separate `KeyvStore` for each `Keyv` instance, and give each instance a `namespace`.
+ *
+ * Without a namespace, `new Keyv()` throws `RAFT_INVALID_OPTION`. The name `keyv`, which Keyv 5 and
+ * earlier use by default, does not count as a namespace there. If you use the adapter without Keyv,
+ * set its `namespace` property before the first call.
  *
  * The adapter follows the interface of the Keyv version that uses it. When it is used without Keyv,
  * `set` and `deleteMany` behave as for Keyv 5. Keyv 6 uses the adapter directly, with absolute
  * expiry times, so you don't need a `KeyvBridgeAdapter`.
  *
  * After an upgrade from Keyv 5 to Keyv 6, existing entries remain readable, unless Keyv 5
- * compressed them. A Keyv 6 instance without a namespace also reads and clears Keyv 5's default
- * namespace, `keyv`. Keyv 6 writes to the store key `keyv6/NAMESPACE/KEY`, which Keyv 5 does not
+ * compressed them. With the adapter's `namespace: 'default'`, Keyv 6 also reads and clears Keyv 5's
+ * default namespace, `keyv`. Keyv 6 writes to the store key `keyv6/NAMESPACE/KEY`, which Keyv 5 does not
  * read, so upgrade all processes that use the store together.
  *
  * If a read from the store fails, Keyv may report a miss instead of an error. Keyv 5 does so unless
@@ -125,6 +138,8 @@ export class KeyvStore extends EventEmitter {
   declare readonly opts: object;
   readonly #opening: Promise<Placement>;
   readonly #limit: AdapterCalls;
+  /** Whether the application has chosen the entries of a Keyv without a namespace. */
+  readonly #usesDefault: boolean;
   #namespace: string | undefined;
   #layouts = layoutsOfKeyv5('');
   #isKeyv6 = false;
@@ -143,7 +158,8 @@ export class KeyvStore extends EventEmitter {
   constructor(store: BasicStore | PromiseLike<BasicStore>, options?: KeyvStoreOptions) {
     super();
     checkFramework('keyv');
-    const checked = optionsIn(options);
+    const { usesDefault, ...checked } = optionsIn(options);
+    this.#usesDefault = usesDefault;
     this.#limit = new AdapterCalls(checked.timeoutMs);
     this.#opening = whenOpen(store, 'keyv', 'keyv6').then(
       (opened) => new Placement(opened, checked),
@@ -199,8 +215,12 @@ export class KeyvStore extends EventEmitter {
    */
   get disconnect(): undefined {
     if (!Reflect.has(this, 'namespace')) return undefined;
-    const has = (target: object, name: string | symbol): boolean =>
-      name !== 'namespace' && name in target;
+    const has = (target: object, name: string | symbol): boolean => {
+      if (name !== 'namespace') return name in target;
+      // The adapter never learns whether the bridge has a namespace.
+      this.#checkNamed(this.#namespace);
+      return false;
+    };
     Object.setPrototypeOf(this, new Proxy(Object.create(Object.getPrototypeOf(this)), { has }));
     return undefined;
   }
@@ -211,14 +231,18 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * The namespace in which the adapter stores its keys. Keyv sets this property. Setting a
-   * namespace longer than 128 bytes throws `RAFT_INVALID_OPTION`.
+   * The namespace in which the adapter stores its keys. Keyv sets this property. Setting an
+   * empty namespace, or one longer than 128 bytes, throws `RAFT_INVALID_OPTION`.
    */
   get namespace(): string | undefined {
+    // Keyv 6 reads this property in its constructor if it has no namespace of its own. Failing there
+    // is important, because Keyv can turn a failed call into a cache miss.
+    if (this.#isKeyv6) this.#checkNamed(this.#namespace);
     return this.#namespace;
   }
 
   set namespace(name: string | undefined) {
+    this.#checkNamed(name === 'keyv' && !this.#isKeyv6 ? undefined : name);
     const checked = name ? checkOption(namespaceOption, 'namespace', name) : '';
     const listeners = this.listenerCount('error');
     const isSecond = this.#errorListenerCount > 0 && listeners > this.#errorListenerCount;
@@ -315,8 +339,8 @@ export class KeyvStore extends EventEmitter {
    * Deletes all keys in the adapter's namespace. This includes keys that other `KeyvStore`
    * instances wrote to the namespace, whatever their size limit (the `bytesMax` option).
    *
-   * If the adapter has no namespace, only the keys without a namespace are deleted. Rejects with
-   * `RAFT_INVALID_OPTION` if several Keyv instances with different namespaces share the adapter.
+   * Rejects with `RAFT_INVALID_OPTION` if several Keyv instances with different namespaces share the
+   * adapter.
    */
   async clear(): Promise<void> {
     if (this.#layouts.shared) throw sharedAdapterError();
@@ -329,6 +353,7 @@ export class KeyvStore extends EventEmitter {
   }
 
   async *#entries<T>(): AsyncGenerator<[string, Awaited<T>], void> {
+    this.#checkNamed(this.#namespace);
     const layouts = this.#layouts;
     const placement = await this.#opening;
     const store = this.#limit.forScans(placement.opened.store);
@@ -336,6 +361,15 @@ export class KeyvStore extends EventEmitter {
     for await (const [key, value] of placement.entries(plain, unboundedCall).list('')) {
       yield [key, value as Awaited<T>];
     }
+  }
+
+  #checkNamed(name: string | undefined): void {
+    if (name || this.#usesDefault) return;
+    throw missingNamespace(
+      "A Keyv with a KeyvStore needs a 'namespace' other than the default.",
+      "new Keyv({ store: new KeyvStore(store), namespace: 'pages' })",
+      "new KeyvStore(store, { namespace: 'default' })",
+    );
   }
 
   /** Deletes keys, and resolves to whether each existed. */
@@ -346,6 +380,7 @@ export class KeyvStore extends EventEmitter {
 
   /** Runs one call, with its timeout, on the entries of the adapter's current namespace. */
   #withEntries<T>(work: (entries: Entries<unknown>) => Promise<T>): Promise<T> {
+    this.#checkNamed(this.#namespace);
     const layouts = this.#layouts;
     return this.#limit.run(async (call) => {
       const placement = await this.#opening;
@@ -370,18 +405,26 @@ async function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boo
 /**
  * Validates the constructor's options. Tolerates the index that `Array.map` passes in their place.
  */
-function optionsIn(options: unknown): PlacementOptions {
+function optionsIn(options: unknown): PlacementOptions & { readonly usesDefault: boolean } {
   const given: KeyvStoreOptions = Object(options);
-  const hasOwn = typeof options === 'object' && ('timeoutMs' in given || 'bytesMax' in given);
-  const { timeoutMs, bytesMax, ...others } = hasOwn ? given : {};
+  const hasOwn = typeof options === 'object' && optionNames.some((name) => name in given);
+  const { timeoutMs, bytesMax, namespace, ...others } = hasOwn ? given : {};
   const [unknown = ''] = Object.keys(hasOwn ? others : given);
   const advice =
-    suggestion(unknown, ['timeoutMs', 'bytesMax']) ??
+    suggestion(unknown, optionNames) ??
     "Expected an object with 'timeoutMs' or 'bytesMax'. Pass 'namespace' and 'ttl' to Keyv itself.";
   const problem =
     unknown === '' ? 'Invalid options for KeyvStore' : `Unknown option ${describe(unknown)}`;
   rejectExtraOptions(hasOwn ? others : options, `${problem}. ${advice}`);
-  return checkOptions(placementOptions, { timeoutMs, bytesMax });
+  const usesDefault = hasOwn && 'namespace' in given;
+  if (usesDefault && namespace !== 'default') {
+    throw optionError(
+      'namespace',
+      `A KeyvStore's 'namespace' can only be 'default', but is ${describe(namespace)}. Pass any ` +
+        "other name to Keyv itself: new Keyv({ store: new KeyvStore(store), namespace: 'pages' }).",
+    );
+  }
+  return { ...checkOptions(placementOptions, { timeoutMs, bytesMax }), usesDefault };
 }
 
 function checkWrite(write: KeyvWrite): KeyvWrite {

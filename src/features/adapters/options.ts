@@ -3,7 +3,14 @@
  * separate file so that importing them does not load any framework.
  */
 import { callTimeout } from '../../api/bounds/call-limit.js';
-import { flag, integer, type OptionTable } from '../../base/options/options.js';
+import type { RaftError } from '../../base/errors.js';
+import {
+  flag,
+  integer,
+  type Option,
+  type OptionTable,
+  optionError,
+} from '../../base/options/options.js';
 import { namespaceOption } from './namespace.js';
 
 /** The `timeoutMs` option of balsa's adapters for other libraries, such as `KeyvStore`. */
@@ -31,20 +38,25 @@ export interface BoundOptions {
 }
 
 /**
- * The `namespace` and `timeoutMs` options of balsa's adapters for other libraries, such as
- * `RateLimitStore` for express-rate-limit.
+ * The `namespace` and `timeoutMs` options of balsa's adapters for express-rate-limit, unstorage and
+ * Level.
  */
 export interface AdapterOptions extends TimeoutOptions {
   /**
    * The namespace under which the adapter stores its data. Adapters of the same kind share their
-   * data if they have the same namespace. Only one rate limiter per `windowMs`, one unstorage driver
-   * and one Level database on a store may omit this option. Default: `'default'`.
+   * data if they have the same namespace. Required. Data that balsa 0.8.0 or earlier stored without
+   * this option is in the namespace `'default'`.
    */
-  readonly namespace?: string;
+  readonly namespace: string;
 }
 
 /** The options of the session stores for Express and Fastify. */
-export interface SessionStoreOptions extends AdapterOptions {
+export interface SessionStoreOptions extends TimeoutOptions {
+  /**
+   * The namespace under which the adapter stores its sessions. Session stores with the same
+   * namespace share their sessions. Default: `'default'`.
+   */
+  readonly namespace?: string;
   /**
    * The TTL of a session whose cookie has no expiry time, in milliseconds. It is measured from the
    * session's last request. Default: 86,400,000.
@@ -63,17 +75,45 @@ export interface LevelOptions extends AdapterOptions {
 
 export const timeoutOptions: OptionTable<Required<TimeoutOptions>> = { timeoutMs: callTimeout };
 
-export const adapterOptions: OptionTable<Required<AdapterOptions>> = {
-  namespace: namespaceOption,
-  ...timeoutOptions,
-};
+/**
+ * Creates the error for an adapter without a namespace. `problem` is its first sentence, `example`
+ * shows a call with a name, and `existing` shows how to reach the data of an unnamed adapter.
+ */
+export function missingNamespace(problem: string, example: string, existing: string): RaftError {
+  return optionError(
+    'namespace',
+    `${problem} Choose a name that keeps its data apart from that of others: ${example}. To keep ` +
+      `the data that balsa 0.8.0 or earlier stored without a name, use ${existing}.`,
+  );
+}
+
+/** Creates the options of an adapter that must be named. `example` shows a call with a name. */
+export function adapterOptions(
+  adapter: string,
+  example: string,
+): OptionTable<Required<AdapterOptions>> {
+  const namespace: Option<string> = {
+    expected: namespaceOption.expected,
+    accept(given, name) {
+      if (given != null && given !== '') return namespaceOption.accept(given, name);
+      throw missingNamespace(`${adapter} needs a 'namespace'.`, example, "namespace: 'default'");
+    },
+  };
+  return { namespace, ...timeoutOptions };
+}
+
+export const rateLimitOptions: OptionTable<Required<AdapterOptions>> = adapterOptions(
+  'A RateLimitStore',
+  "new RateLimitStore(store, { namespace: 'login' })",
+);
 
 export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions>> = {
-  ...adapterOptions,
+  namespace: namespaceOption,
+  ...timeoutOptions,
   ttlMs: integer({ min: 1, default: 86_400_000 }),
 };
 
 export const levelOptions: OptionTable<Required<LevelOptions>> = {
-  ...adapterOptions,
+  ...adapterOptions('A BalsaLevel', "new BalsaLevel(store, { namespace: 'books' })"),
   splitBatches: flag(false),
 };

@@ -86,7 +86,7 @@ soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', as
 
 onEachStore('with bytesMax, an entry expires after its TTL @slow', async (t, store) => {
   const pass = freezeWallClock(t);
-  const adapter = new KeyvStore(store, { bytesMax });
+  const adapter = new KeyvStore(store, { namespace: 'default', bytesMax });
   const driver = balsaDriver({ store, namespace: 'default', bytesMax, ttl: 3_600 });
   await Promise.all([adapter.set('ends', 'v', hourMs), adapter.set('stays', 'v', 1e300)]);
   await Promise.all([driver.setItem('ends', 'v'), driver.setItem('stays', 'v', { ttl: 0 })]);
@@ -166,7 +166,7 @@ test.serial(
 
 test.serial('a value that is too large for the size limit removes the old value', async (t) => {
   await using store = await openStore(options);
-  const adapter = new KeyvStore(store, { bytesMax: 32_768 });
+  const adapter = new KeyvStore(store, { namespace: 'default', bytesMax: 32_768 });
   const driver = balsaDriver({ store, namespace: 'default', bytesMax: 32_768 });
   const large = 'x'.repeat(9_000);
   await Promise.all([adapter.set('k', 'old'), driver.setItem('k', 'old')]);
@@ -183,7 +183,7 @@ test.serial('an invalid bytesMax is rejected immediately', (t) => {
   const store = new Promise<Store>(() => {});
 
   for (const bound of [0, 1_023, 2_000.5, '4096', Number.POSITIVE_INFINITY, true]) {
-    t.throws(() => new KeyvStore(store, { bytesMax: bound }), refused);
+    t.throws(() => new KeyvStore(store, { namespace: 'default', bytesMax: bound }), refused);
     t.throws(() => balsaDriver({ store, namespace: 'default', bytesMax: bound }), refused);
   }
   t.throws(() => new KeyvStore(store, { bytesMax, namespace: 'pages' }), refused);
@@ -221,7 +221,7 @@ soak(
   async (t) => {
     await using store = await openStore(options);
     const [Keyv, open] = [await keyvOf(t, 5), await keyvOn(t, store, 5)];
-    const adapter = new KeyvStore(store, { bytesMax });
+    const adapter = new KeyvStore(store, { namespace: 'default', bytesMax });
     const shared = ['a', 'b'].map((namespace) => new Keyv(adapter, { namespace }));
 
     for (const keyv of shared) await keyv.set('k', keyv.namespace);

@@ -18,7 +18,7 @@ interface Counter {
 }
 
 function inKeyv(store: Store, options?: object): Counter {
-  const keyv = new Keyv(new KeyvStore(store, options));
+  const keyv = new Keyv(new KeyvStore(store, options), { namespace: 'pages' });
   return { read: () => keyv.get('n'), write: (count) => keyv.set('n', count) };
 }
 
@@ -27,7 +27,7 @@ const counters: Record<string, (store: Store) => Counter> = {
   'Keyv with bytesMax': (store) => inKeyv(store, { bytesMax: 2 ** 20 }),
   'Keyv with timeoutMs': (store) => inKeyv(store, { timeoutMs: 10_000 }),
   unstorage(store) {
-    const driver = balsaDriver({ store });
+    const driver = balsaDriver({ namespace: 'default', store });
     return { read: () => driver.getItem('n'), write: (count) => driver.setItem('n', `${count}`) };
   },
   'a session store'(store) {
@@ -38,7 +38,7 @@ const counters: Record<string, (store: Store) => Counter> = {
     };
   },
   'a rate limiter'(store) {
-    const limiter = new RateLimitStore(store);
+    const limiter = new RateLimitStore(store, { namespace: 'default' });
     limiter.init({ windowMs: 3_600_000 });
     return {
       read: async () => (await limiter.get('client'))?.totalHits,
@@ -46,11 +46,11 @@ const counters: Record<string, (store: Store) => Counter> = {
     };
   },
   Level(store) {
-    const db = new BalsaLevel(store);
+    const db = new BalsaLevel(store, { namespace: 'default' });
     return { read: () => db.get('n'), write: (count) => db.put('n', `${count}`) };
   },
   'a Keyv iterator'(store) {
-    const keyv = new Keyv(new KeyvStore(store));
+    const keyv = new Keyv(new KeyvStore(store, { namespace: 'default' }));
     return {
       async read() {
         for await (const [, count] of keyv.iterator()) return count;
@@ -138,7 +138,7 @@ test.serial(
 // These tests are serial, so that no other transaction is running when the adapter's call starts.
 test.serial('a transaction can await an adapter write that started earlier', async (t) => {
   await using store = await openStore({ threads: 0 });
-  const driver = balsaDriver({ store });
+  const driver = balsaDriver({ namespace: 'default', store });
   await driver.setItem('a', '1');
 
   const removal = driver.removeItem('a');
@@ -153,7 +153,7 @@ test.serial('a transaction can await an adapter write that started earlier', asy
 
 test.serial('a Keyv iterator that started earlier does not join a transaction', async (t) => {
   await using store = await openStore({ threads: 0 });
-  const keyv = new Keyv(new KeyvStore(store));
+  const keyv = new Keyv(new KeyvStore(store, { namespace: 'default' }));
   await Promise.all(Array.from({ length: 3_000 }, (_, index) => keyv.set(`${index}`, index)));
   const entries = keyv.iterator();
   await entries.next();
@@ -174,7 +174,7 @@ test.serial('a Keyv iterator that started earlier does not join a transaction', 
 for (const bytesMax of [undefined, 2 ** 20]) {
   test(`Keyv's delete() and clear() remove entries inside a transaction, ${bytesMax ? 'with' : 'without'} bytesMax`, async (t) => {
     await using store = await openStore({ threads: 0 });
-    const keyv = new Keyv(new KeyvStore(store, { bytesMax }));
+    const keyv = new Keyv(new KeyvStore(store, { namespace: 'default', bytesMax }));
     await Promise.all([keyv.set('a', 1), keyv.set('b', 2)]);
 
     await store.transaction(async () => await keyv.delete('a'));
@@ -186,7 +186,7 @@ for (const bytesMax of [undefined, 2 ** 20]) {
 
   test(`a value that Keyv deletes and sets again inside a transaction survives the commit, ${bytesMax ? 'with' : 'without'} bytesMax`, async (t) => {
     await using store = await openStore({ threads: 0 });
-    const keyv = new Keyv(new KeyvStore(store, { bytesMax }));
+    const keyv = new Keyv(new KeyvStore(store, { namespace: 'default', bytesMax }));
     await keyv.set('a', 'old');
 
     await store.transaction(async () => {

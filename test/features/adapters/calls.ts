@@ -54,7 +54,7 @@ export const adapters: Record<string, Subject> = {
     others: ['init'],
   },
   keyv: {
-    open: (store, timeoutMs) => new KeyvStore(store, { timeoutMs }),
+    open: (store, timeoutMs) => new KeyvStore(store, { namespace: 'default', timeoutMs }),
     calls: {
       get: (keyv) => keyv.get('a'),
       getMany: (keyv) => keyv.getMany(['a', 'b']),
@@ -113,7 +113,7 @@ const bytesMax = 2 ** 20;
 
 adapters['keyv with bytesMax'] = {
   ...adapters['keyv'],
-  open: (store, timeoutMs) => new KeyvStore(store, { timeoutMs, bytesMax }),
+  open: (store, timeoutMs) => new KeyvStore(store, { namespace: 'default', timeoutMs, bytesMax }),
 };
 
 adapters['unstorage with bytesMax'] = {

@@ -114,11 +114,11 @@ const program = `
   import { Server } from 'socket.io';
 
   const store = openStore();
-  rateLimit({ store: new RateLimitStore(store) });
+  rateLimit({ store: new RateLimitStore(store, { namespace: 'default' }) });
   session({ store: new SessionStore(store, { ttlMs: 1 }), secret: 's' });
   new Keyv(new KeyvStore(store), { namespace: 'n' });
-  new Keyv({ store: new KeyvStore(store) });
-  new KeyvStore(store).capabilities satisfies KeyvStorageCapability;
+  new Keyv({ store: new KeyvStore(store, { namespace: 'default' }) });
+  new KeyvStore(store, { namespace: 'default' }).capabilities satisfies KeyvStorageCapability;
   new Server({ adapter: createAdapter(store) });
   new Server().adapter(createAdapter(store, { onError: (error) => error.code }));
   // @ts-expect-error

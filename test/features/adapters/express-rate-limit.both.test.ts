@@ -120,7 +120,7 @@ test.serial(
   'init() rejects an invalid windowMs, and every call fails until a valid one is set',
   async (t) => {
     await using store = await createCluster({ threads: 0 });
-    const limiter = new RateLimitStore(store);
+    const limiter = new RateLimitStore(store, { namespace: 'default' });
     const code = 'RAFT_INVALID_OPTION';
 
     for (const windowMs of [0, -1, Number.NaN, '60']) {

@@ -55,7 +55,7 @@ test.serial(
     const options = { dataDir, storeOptions: { retry: true }, timeoutMs };
     const [joined, fresh] = [
       balsaDriver({ ...options, namespace: 'default', timeoutMs: 30_000 }),
-      balsaDriver(options),
+      balsaDriver({ ...options, namespace: 'default' }),
     ];
     await joined.setItem('a', '1');
     let opening: Promise<unknown>;

@@ -36,7 +36,10 @@ export async function keyvOn(t: ExecutionContext, store: Store, major: number): 
   // Keyv 6 has no such option: it rejects unless it has an `error` listener.
   const strict = major === 5 ? { throwOnErrors: true } : {};
   return (options, adapterOptions) =>
-    new Version(new KeyvStore(store, adapterOptions), { ...strict, ...options });
+    new Version(new KeyvStore(store, { namespace: 'default', ...adapterOptions }), {
+      ...strict,
+      ...options,
+    });
 }
 
 interface KeyvCase {

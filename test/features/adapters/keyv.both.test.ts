@@ -125,7 +125,7 @@ onEachStore(
   'a string is rejected as a key list, and one invalid entry fails the whole list',
   async (t, store) => {
     const refused = { code: 'RAFT_INVALID_OPTION' };
-    const adapter = new KeyvStore(store);
+    const adapter = new KeyvStore(store, { namespace: 'default' });
     await adapter.set('a', '1');
 
     await t.throwsAsync(adapter.deleteMany('abc'), refused);
@@ -150,7 +150,7 @@ soakOnEachStore(
   async (t, store) => {
     const refused = { code: 'RAFT_INVALID_OPTION' };
     const [Keyv, separate] = [await keyvOf(t, 5), await keyvOn(t, store, 5)];
-    const adapter = new KeyvStore(store).on('error', () => undefined);
+    const adapter = new KeyvStore(store, { namespace: 'default' }).on('error', () => undefined);
     const open = (options: object) => new Keyv(adapter, { throwOnErrors: true, ...options });
     const pages = open({ namespace: 'drafts' });
     pages.namespace = 'pages';
@@ -181,7 +181,7 @@ onEachStore(
   'has(), hasMany() and the expires field work when the adapter is used without Keyv',
   async (t, store) => {
     freezeWallClock(t);
-    const adapter = new KeyvStore(store);
+    const adapter = new KeyvStore(store, { namespace: 'default' });
     const ends = { past: -1, now: 0, later: hourMs };
     await adapter.set('now', 'old', hourMs);
 
@@ -213,7 +213,7 @@ onEachStore(
       }
     }
     for (const options of [undefined, { bytesMax: 2 ** 20 }]) {
-      const adapter = new KeyvStore(store, options);
+      const adapter = new KeyvStore(store, { namespace: 'default', ...options });
 
       await adapter.set('k', { value: new User() });
       await t.throwsAsync(adapter.set('k', { value: new Money() }), {

@@ -44,7 +44,7 @@ const subjects: Record<string, (store) => Subject> = {
     };
   },
   'a Keyv set'(store) {
-    const keyv = new KeyvStore(store);
+    const keyv = new KeyvStore(store, { namespace: 'default' });
     return {
       write: (key) => keyv.set(key, '1'),
       remove: () => keyv.clear(),
@@ -52,11 +52,11 @@ const subjects: Record<string, (store) => Subject> = {
     };
   },
   'an unstorage setItem'(store) {
-    const { setItem, removeItem, hasItem } = balsaDriver({ store });
+    const { setItem, removeItem, hasItem } = balsaDriver({ namespace: 'default', store });
     return { write: (key) => setItem(key, '1'), remove: removeItem, has: hasItem };
   },
   'a Level put'(store) {
-    const db = new BalsaLevel(store);
+    const db = new BalsaLevel(store, { namespace: 'default' });
     return {
       write: (key) => db.put(key, '1'),
       remove: (key) => db.del(key),
@@ -164,7 +164,7 @@ withEtcd(
   "a delete that is queued behind a failing set waits until the set's outcome is settled",
   async (t) => {
     const { relay, store, delayWrite } = await stage(t);
-    const keyv = new KeyvStore(store);
+    const keyv = new KeyvStore(store, { namespace: 'default' });
     await keyv.set('first', '1');
     const delaying = delayWrite();
     // Hold back the read with which the failed write is settled.
@@ -204,7 +204,7 @@ withEtcd(
   'on etcd, a failed Level batch of 128 keys that arrives after clear() is not applied',
   async (t) => {
     const { store, delayWrite } = await stage(t);
-    const db = new BalsaLevel(store);
+    const db = new BalsaLevel(store, { namespace: 'default' });
     const keys = Array.from({ length: 128 }, (_, at) => `late${at}`);
     const batch = keys.map((key) => ({ type: 'put', key, value: key }));
     await db.batch(batch);
@@ -223,7 +223,7 @@ withEtcd(
   'on etcd without exactlyOnce, a store.set() takes a single Put request, even if an adapter uses the same store',
   async (t) => {
     const { relay, store } = await stage(t);
-    await new KeyvStore(store).set('a', '1');
+    await new KeyvStore(store, { namespace: 'default' }).set('a', '1');
     relay.methods.length = 0;
 
     await store.set('a', 1);
@@ -236,7 +236,9 @@ test('under simulated connection losses, a failed adapter write is never applied
   let failures = 0;
   await simulate({ seeds: 20, faults: ['connection-loss'], shrink: false }, (sim) =>
     sim.run('app', async () => {
-      const keyv = new KeyvStore(await openStore('etcd://etcd', { exactlyOnce: false }));
+      const keyv = new KeyvStore(await openStore('etcd://etcd', { exactlyOnce: false }), {
+        namespace: 'default',
+      });
       for (let at = 0; at < 20; at += 1) {
         await keyv.set(`${at}`, '1').catch(() => (failures += 1));
         for (let tries = 0; tries < 20; tries += 1) {

@@ -148,7 +148,9 @@ onEachStore('close() waits for pending writes, and leaves the store open', async
 test.serial(
   "if the store fails to open, db.open() fails with the store's error as its cause",
   async (t) => {
-    const error = await t.throwsAsync(new BalsaLevel(openStore({ size: 99 })).open());
+    const error = await t.throwsAsync(
+      new BalsaLevel(openStore({ size: 99 }), { namespace: 'default' }).open(),
+    );
 
     t.like(error, { code: 'LEVEL_DATABASE_NOT_OPEN', cause: { code: 'RAFT_INVALID_OPTION' } });
   },

@@ -30,8 +30,8 @@ const files = {
     test.afterAll(() => store.close());
     for (const bytesMax of [undefined, 2 ** 20]) {
       test.describe('bytesMax: ' + bytesMax, () => {
-        suite(test, Keyv, () => new KeyvStore(store, { bytesMax }));
-        keyvIteratorTests(test, Keyv, () => new KeyvStore(store, { bytesMax }));
+        suite(test, Keyv, () => new KeyvStore(store, { namespace: 'default', bytesMax }));
+        keyvIteratorTests(test, Keyv, () => new KeyvStore(store, { namespace: 'default', bytesMax }));
       });
     }`,
   'level.cjs': `const { openStore } = require('balsa');

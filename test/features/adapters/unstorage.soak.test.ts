@@ -167,7 +167,7 @@ const app = `
   import driver from 'balsa/unstorage';
   import { createStorage } from 'unstorage';
   const storeOptions = { size: 1, retry: true };
-  const options = { driver: 'balsa/unstorage', dataDir: 'data', storeOptions };
+  const options = { driver: 'balsa/unstorage', dataDir: 'data', namespace: 'data', storeOptions };
   const storage = createStorage().mount('data', driver(options));
   const unwatch = await storage.watch((event, key) => process.send(event + ' ' + key));
   process.on('message', ([key, ttl]) => storage.setItem(key, 1, { ttl }));
@@ -206,10 +206,10 @@ const typed = `
   import { openStore } from 'balsa';
   import { balsaDriver } from 'balsa/unstorage';
   import { createStorage } from 'unstorage';
-  const storage = createStorage({ driver: balsaDriver({ store: openStore(), ttl: 1 }) });
-  storage.mount('data', balsaDriver({ dataDir: 'data', storeOptions: { size: 1 } }));
+  const storage = createStorage({ driver: balsaDriver({ namespace: 'default', store: openStore(), ttl: 1 }) });
+  storage.mount('data', balsaDriver({ namespace: 'default', dataDir: 'data', storeOptions: { size: 1 } }));
   // @ts-expect-error
-  balsaDriver({ dataDir: 'data', storeOptions: { size: '1' } });`;
+  balsaDriver({ namespace: 'default', dataDir: 'data', storeOptions: { size: '1' } });`;
 
 test.serial("the driver type-checks against unstorage's types", async (t) => {
   t.timeout(300_000);

@@ -46,7 +46,12 @@ test.serial(
   'a driver opens its dataDir on first use, and again after a failure or dispose()',
   async (t) => {
     const dataDir = join(directoryOf(t), 'data');
-    const driver = balsaDriver({ driver: 'balsa/unstorage', dataDir, storeOptions: options });
+    const driver = balsaDriver({
+      namespace: 'default',
+      driver: 'balsa/unstorage',
+      dataDir,
+      storeOptions: options,
+    });
     t.teardown(driver.dispose);
     writeFileSync(dataDir, 'no directory');
     await t.throwsAsync(driver.getItem('k'), { instanceOf: RaftError });
@@ -120,11 +125,12 @@ test.serial('the driver rejects invalid options and items, and writes nothing', 
   const good = { key: 'a', value: '1' };
 
   for (const given of [
-    ...[undefined, store, {}, { store: {} }, { dataDir: '' }, { store, dataDir: 'data' }],
+    ...[{}, { store: {} }, { dataDir: '' }, { store, dataDir: 'data' }],
     ...[{ ttl: '60' }, { ttl: -1 }, { base: 'app' }].map((more) => ({ store, ...more })),
   ]) {
-    t.throws(() => balsaDriver(given), refused);
+    t.throws(() => balsaDriver({ namespace: 'default', ...given }), refused);
   }
+  for (const given of [undefined, store]) t.throws(() => balsaDriver(given), refused);
   await t.throwsAsync(driver.setItems([good, { ...good, options: { ttl: '60' } }]), refused);
   await t.throwsAsync(driver.setItems([good, null]), refused);
   await t.throwsAsync(driver.setItemRaw('k', { not: 'bytes' }), refused);

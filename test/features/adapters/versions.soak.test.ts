@@ -18,7 +18,11 @@ const refused = { code: 'RAFT_INVALID_OPTION' };
 
 async function cachesOn(t: ExecutionContext, store: Store, major: number) {
   const Version = await keyvOf(t, major);
-  return (options: object = {}): Keyv => new Version({ store: new KeyvStore(store), ...options });
+  return (options: object = {}): Keyv =>
+    new Version({
+      store: new KeyvStore(store, { namespace: 'default' }),
+      ...options,
+    });
 }
 
 onEachStore('with Keyv 1, 3 and 4, namespaces are kept separate', async (t, store) => {
@@ -52,9 +56,14 @@ onEachStore('with Keyv 6, clear() and iterator() cover only one namespace', asyn
 onEachStore(
   "Keyv 6's bridge adapter uses the same store keys as in balsa 0.3.0",
   async (t, store) => {
-    const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
-    const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
-    const adapter = new KeyvStore(store);
+    const a = new Keyv({
+      store: new Bridge(new KeyvStore(store, { namespace: 'default' }), { namespace: 'a' }),
+    });
+    const b = new Keyv({
+      store: new Bridge(new KeyvStore(store, { namespace: 'default' })),
+      namespace: 'b',
+    });
+    const adapter = new KeyvStore(store, { namespace: 'default' });
     const c = new Keyv({ store: new Bridge(adapter, { namespaceSeparator: '-' }), namespace: 'c' });
 
     await Promise.all([a.set('k', 1), b.set('k', 2), c.set('k', 3)]);
@@ -130,7 +139,7 @@ onEachStore(
 onEachStore(
   'Keyv 6 uses the adapter without a bridge, and set() accepts either a TTL or an expiry timestamp',
   async (t, store) => {
-    const adapter = new KeyvStore(store);
+    const adapter = new KeyvStore(store, { namespace: 'default' });
     t.true(adapter.capabilities.expires);
     const keyv = new Keyv(adapter);
     await keyv.set('past', 'v');
@@ -156,7 +165,9 @@ onEachStore(
   async (t, store) => {
     const keys = oddKeys.filter(Boolean);
     const bounded = async (major: number) =>
-      new (await keyvOf(t, major))({ store: new KeyvStore(store, { bytesMax: 2 ** 20 }) });
+      new (await keyvOf(t, major))({
+        store: new KeyvStore(store, { namespace: 'default', bytesMax: 2 ** 20 }),
+      });
 
     for (const keyv of [await bounded(4), await bounded(6)]) {
       await Promise.all([...keys, 'deleted'].map((key) => keyv.set(key, key, hourMs)));
@@ -180,7 +191,7 @@ onEachStore('a second Keyv 6 instance on the same adapter is rejected', async (t
   const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];
 
   for (const first of options) {
-    const adapter = new KeyvStore(store);
+    const adapter = new KeyvStore(store, { namespace: 'default' });
     new Keyv(adapter, first);
 
     for (const second of options) t.throws(() => new Keyv(adapter, second), refused);
@@ -251,9 +262,9 @@ test.serial(
       'types.mts': `import { openStore } from 'balsa';
       import { KeyvStore } from 'balsa/keyv';
       import { Keyv, type KeyvStoreAdapter } from 'keyv';
-      export const adapter: KeyvStoreAdapter = new KeyvStore(openStore());
+      export const adapter: KeyvStoreAdapter = new KeyvStore(openStore(), { namespace: 'default' });
       new Keyv(new KeyvStore(openStore()), { namespace: 'n' });
-      new Keyv({ store: new KeyvStore(openStore()) });`,
+      new Keyv({ store: new KeyvStore(openStore(), { namespace: 'default' }) });`,
     });
     link(cwd, '@types');
     const words = '--noEmit --strict --target es2022 --types node --module node16 types.mts';

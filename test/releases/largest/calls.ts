@@ -209,7 +209,8 @@ const saveIn = (sessions, id: string, value: string) =>
   promisify(sessions.set).call(sessions, id, { cookie: {}, value });
 
 const adapters = {
-  keyv: ({ KeyvStore }, store, key, value) => new KeyvStore(store).set(key, value),
+  keyv: ({ KeyvStore }, store, key, value) =>
+    new KeyvStore(store, { namespace: 'default' }).set(key, value),
   level: ({ BalsaLevel }, store, key, value) =>
     new BalsaLevel(store, { namespace: 'default' }).put(key, value),
   unstorage: ({ balsaDriver }, store, key, value) =>

@@ -18,7 +18,6 @@ import { checkOptions, copyOptions } from '../../../base/options/options.js';
 import { AdapterCalls } from '../adapter-calls.js';
 import { checkFramework, unsupportedVersionError } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
-import { claimFor, type NamespaceClaim } from '../namespace-claim.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { storeWrites, writeAtomically, writeInParts } from './batch.js';
 import { guardClear } from './clear-guard.js';
@@ -67,7 +66,6 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   V
 > {
   readonly #opening: Promise<OpenedStore>;
-  readonly #claim: NamespaceClaim | undefined;
   readonly #options: Required<LevelOptions>;
   readonly #limit: AdapterCalls;
   /** Set by `_open`. abstract-level calls no other method before that. */
@@ -83,33 +81,29 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   /**
    * Creates a Level database backed by `store`. The database never closes `store`. Options other
    * than those in `LevelOptions` are passed to abstract-level. Throws `RAFT_INVALID_OPTION` for an
-   * invalid argument, or if another open database uses the same store and neither has a `namespace`.
+   * invalid argument, or without a `namespace`.
    */
   constructor(
     store: BasicStore | PromiseLike<BasicStore>,
-    options?: LevelOptions & AbstractDatabaseOptions<K, V>,
+    options: LevelOptions & AbstractDatabaseOptions<K, V>,
   ) {
     checkFramework('abstract-level');
     if (!hasSnapshots) throw unsupportedVersionError('abstract-level', '2 or earlier');
     const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
-    const given = copyOptions(options ?? {}, names);
+    const given = copyOptions(options ?? ({} as typeof options), names);
     const { namespace, splitBatches, timeoutMs, ...others } = given;
-    const own = { ...('namespace' in given && { namespace }), splitBatches, timeoutMs };
-    const checked = checkOptions(levelOptions, own);
+    const checked = checkOptions(levelOptions, { namespace, splitBatches, timeoutMs });
     const opening = whenOpen(store, 'level');
     super(manifest, others);
-    this.#claim = claimFor(given, BalsaLevel, 'Level database');
     this.#options = checked;
     this.#limit = new AdapterCalls(checked.timeoutMs);
-    this.#opening = this.#claim?.takeIn(store, opening) ?? opening;
+    this.#opening = opening;
     guardClear(this);
   }
 
   /** @internal */
   protected async _open(): Promise<void> {
     const opened = await this.#limit.run(() => this.#opening);
-    // Claim the namespace again, because closing the database releases its claim.
-    void this.#claim?.takeIn(opened.store, this.#opening);
     this.#space = new LevelSpace(opened, prefixOf('level', this.#options.namespace));
   }
 
@@ -118,7 +112,6 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
    */
   protected async _close(): Promise<void> {
     await Promise.all([this.#reads, this.#writes]);
-    this.#claim?.release();
   }
 
   /** @internal */
@@ -200,7 +193,6 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   #readKeys(keys: readonly Buffer[], options: Read): Promise<(Value | undefined)[]> {
-    this.#claim?.use();
     return this.#trackRead(this.#limit.run((call) => this.#valuesOf(call, keys, options)));
   }
 
@@ -239,7 +231,6 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   async #write(write: (store: BasicStore) => Promise<unknown>): Promise<void> {
-    this.#claim?.use();
     const { store, late } = this.#space;
     const writing = this.#limit.run((call) =>
       this.#reads.then(() => late.run(() => write(call.bind(store)), call.signal)),

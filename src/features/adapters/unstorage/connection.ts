@@ -6,17 +6,14 @@
  * keeps the process alive only while a watch is active.
  */
 
-import { resolve } from 'node:path';
 // Import the package by name, so that this entry point does not bundle a second copy of balsa.
 import { openStore } from 'balsa';
 import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.js';
 import { optionError } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
-import { simulations } from '../../../base/time/real-timers.js';
 import type { Entries } from '../entries/entries.js';
 import { Placement } from '../entries/placement.js';
 import { bindToCall, whenOpen } from '../namespace.js';
-import type { NamespaceClaim } from '../namespace-claim.js';
 import { type Item, Items } from './items.js';
 import type { CheckedOptions } from './options.js';
 import { ItemWatch, type Listener } from './watch.js';
@@ -24,7 +21,6 @@ import { ItemWatch, type Listener } from './watch.js';
 export class Connection {
   readonly #open: () => Promise<Placement>;
   readonly #namespace: string;
-  readonly #claim: NamespaceClaim | undefined;
   readonly #ownsStore: boolean;
   readonly #watches = new Set<AbortController>();
   #opening: Promise<Placement> | undefined;
@@ -33,10 +29,9 @@ export class Connection {
    * Validates the options without opening the store, because Nitro also creates drivers at build
    * time.
    */
-  constructor(options: CheckedOptions, claim: NamespaceClaim | undefined) {
+  constructor(options: CheckedOptions) {
     const { store, dataDir, storeOptions } = options;
     this.#namespace = options.namespace;
-    this.#claim = claim;
     this.#ownsStore = store === undefined;
     if (store !== undefined) {
       if (dataDir !== undefined || storeOptions !== undefined) {
@@ -46,8 +41,7 @@ export class Connection {
             'Either pass an open store, or let the driver open one.',
         );
       }
-      const unclaimed = whenOpen(store, 'unstorage');
-      const opening = claim?.takeIn(store, unclaimed) ?? unclaimed;
+      const opening = whenOpen(store, 'unstorage');
       this.#open = async () => new Placement(await opening, options);
       return;
     }
@@ -59,15 +53,7 @@ export class Connection {
       );
     }
     const shared = dataDir !== ':memory:';
-    // Each driver opens its own store object, so the claim is made on the directory. Skip this in a
-    // simulation, where two drivers may belong to different simulated processes.
-    const directoryClaim = shared && simulations() === undefined ? claim : undefined;
-    // Nitro creates the same mount several times while it builds, without using it. A driver
-    // therefore claims the directory only on first use. Until then, it is checked only against
-    // drivers that were created together with it.
-    directoryClaim?.takeAmongSiblings(resolve(dataDir));
     this.#open = async () => {
-      directoryClaim?.take(globalThis, resolve(dataDir));
       // Unref the store so that the process can exit. Nitro never disposes of a server's storage,
       // even after prerendering pages.
       const own = (await openStore(dataDir, { shared, ...storeOptions })).unref();
@@ -77,9 +63,6 @@ export class Connection {
 
   /** Returns the namespace's items, bound to one call's timeout and signal. */
   async items(call: Call): Promise<Entries<Item>> {
-    // Only a driver on a store that was passed in may be replaced by a repetition
-    // (`namespace-claim.ts`). One that opens its own store must be disposed of first.
-    if (!this.#ownsStore) this.#claim?.use();
     const placement = await this.open();
     return placement.entries(new Items(bindToCall(call, placement.opened), this.#namespace), call);
   }
@@ -127,7 +110,6 @@ export class Connection {
   async close(): Promise<void> {
     for (const stop of this.#watches) stop.abort();
     this.#watches.clear();
-    this.#claim?.release();
     if (!this.#ownsStore) return;
     const opening = this.#opening;
     this.#opening = undefined;

@@ -19,7 +19,6 @@ import { wallClockMs } from '../../../base/time/clock.js';
 import { AdapterCalls } from '../adapter-calls.js';
 import type { Entries } from '../entries/entries.js';
 import { writeInGroups } from '../namespace.js';
-import { claimFor } from '../namespace-claim.js';
 import { Connection } from './connection.js';
 import { checkContent, contentOf, type Item, itemOf, type Write } from './items.js';
 import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
@@ -118,15 +117,14 @@ const listOfWrites = anyList<ItemWrite>('{ key, value, options } objects');
  * Creates an unstorage driver that keeps items in a balsa store.
  *
  * This function is also the default export, which Nitro loads for `driver: 'balsa/unstorage'`.
- * Throws `RAFT_INVALID_OPTION` for invalid options, or if another driver uses the same store and
- * neither has a `namespace`.
+ * Throws `RAFT_INVALID_OPTION` for invalid options, or without a `namespace`.
  *
  * @example
  * const driver = balsaDriver({ store, namespace: 'cache', ttl: 3600, timeoutMs: 5_000 });
  */
 export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
   const checked = checkOptions(unstorageOptions, options);
-  const connection = new Connection(checked, claimFor(options, balsaDriver, 'unstorage driver'));
+  const connection = new Connection(checked);
   const limit = new AdapterCalls(checked.timeoutMs);
   const use = <T>(work: (items: Entries<Item>) => Promise<T>): Promise<T> =>
     limit.run(async (call) => await work(await connection.items(call)));

@@ -11,7 +11,7 @@ import type { OpenOptions } from '../../../open-store.js';
 import { type PlacementOptions, placementOptions } from '../entries/placement.js';
 import { type AdapterOptions, adapterOptions, type BoundOptions } from '../options.js';
 
-/** The options of the unstorage driver. Either `store` or `dataDir` is required. */
+/** The options of the unstorage driver. `namespace` and either `store` or `dataDir` are required. */
 export interface UnstorageOptions extends AdapterOptions, BoundOptions {
   /** The balsa store to keep the items in, or a promise of one. The driver never closes it. */
   readonly store?: BasicStore | PromiseLike<BasicStore>;
@@ -47,7 +47,7 @@ function anObject<T>(expected: string): Option<T | undefined> {
 }
 
 export const unstorageOptions: OptionTable<CheckedOptions> = {
-  ...adapterOptions,
+  ...adapterOptions('An unstorage driver', "balsaDriver({ store, namespace: 'carts' })"),
   ...placementOptions,
   store: anObject('a balsa store, or a promise of one'),
   dataDir: optional(text('the path of a directory')),
