@@ -78,6 +78,7 @@ export type { MachineSource, TypedMachineClient } from './client/typed-machine.j
 export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.js';
 export type { Cluster } from './cluster/cluster.js';
 export { createCluster } from './cluster/create-cluster.js';
+export type { EmbeddedStore } from './cluster/embedded-store.js';
 export type { OrClient, WithClients } from './cluster/faults/client-objects.js';
 export type { DiskFaults } from './cluster/faults/disk-faults.js';
 export type { Fault, InjectedMessage } from './cluster/faults/network-faults.js';

@@ -11,6 +11,7 @@ import { checkOption, flag, optionError, undefinedValue } from './base/options/o
 import { simulatedStore } from './base/runtime/simulated.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import { memoryAdvice } from './cluster/data-dir-names.js';
+import type { EmbeddedStore } from './cluster/embedded-store.js';
 import type { ClusterOptions } from './cluster/public-options.js';
 import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
 import { openShared } from './cluster/shared/shared-store.js';
@@ -53,7 +54,7 @@ export interface OpenOptions extends ClusterOptions {
  */
 export function openStore<V = Value>(
   options?: OpenOptions & { readonly shared?: false },
-): Promise<Store<V>>;
+): Promise<EmbeddedStore<V>>;
 /**
  * Opens a store that all local processes with the same `dataDir` share (docs/guide/processes.md).
  * One of the processes, the host, runs the Raft nodes. When the host exits, another process takes
@@ -81,7 +82,7 @@ export function openStore<V = Value>(
  * @example
  * await using store = await openStore({ dataDir: './data', shared: isClustered });
  */
-export function openStore<V = Value>(options?: OpenOptions): Promise<Store<V>>;
+export function openStore<V = Value>(options?: OpenOptions): Promise<EmbeddedStore<V>>;
 /**
  * Opens the store in `dataDir`, and shares it with the other local processes that open the same
  * directory with `shared: true`.
@@ -94,11 +95,39 @@ export function openStore<V = Value>(
   options: OpenOptions & { readonly shared: true },
 ): Promise<SharedStore<V>>;
 /**
+ * Opens an embedded store in a directory, or in memory. The first argument is a literal that cannot
+ * be an etcd URL. For any other path, write `openStore({ dataDir })`.
+ *
+ * @example
+ * await using store = await openStore('./data');
+ */
+export function openStore<V = Value>(
+  dataDir: ':memory:' | `${'' | '.' | '..'}/${string}`,
+  options?: OpenOptions,
+): Promise<EmbeddedStore<V>>;
+/**
+ * Opens an embedded store in `dataDir`, with `machines`, `stateMachine` or `shared`. With these
+ * options, an etcd URL rejects with `RAFT_INVALID_OPTION`.
+ *
+ * @example
+ * await using store = await openStore(process.env.DATA_DIR ?? 'data', { shared: isClustered });
+ */
+export function openStore<V = Value>(
+  dataDir: string,
+  options: OpenOptions &
+    (
+      | { readonly machines: object }
+      | { readonly stateMachine: string | object }
+      | { readonly shared: boolean }
+    ),
+): Promise<EmbeddedStore<V>>;
+/**
  * Opens an embedded store in a directory, or connects to etcd at `etcd://HOST:PORT`.
  *
  * To list several etcd members, write `etcd://HOST:PORT,HOST:PORT`. The port is 2379 by default. The
  * target `':memory:'` opens an in-memory store, and `undefined` rejects with `RAFT_INVALID_OPTION`.
- * Pass `EtcdOptions` with a URL, and `OpenOptions` otherwise.
+ * Pass `EtcdOptions` with a URL, and `OpenOptions` otherwise. Because the target may be etcd, the
+ * result is a `Store` rather than an `EmbeddedStore`.
  *
  * @example
  * await using store = await openStore(process.env.STORE_URL ?? './data');

@@ -41,11 +41,11 @@ const store: PageOutline = {
     'The methods of the key-value store. For examples, start with ' +
     '[Keys and values](../guide/keys.md). [Errors, retries and idempotency](../guide/retries.md) ' +
     'explains how to tell whether a failed write was applied.\n\n' +
-    '`Store` is the full store interface. `openStore` resolves to a `Store`, and ' +
-    '`Cluster` and `Client` both implement it. `BasicStore` is the smaller interface that the ' +
+    '`Store` is the full store interface. `EmbeddedStore`, `Cluster` and `Client` ' +
+    'all implement it. `BasicStore` is the smaller interface that the ' +
     'adapters require.\n\n' +
-    'Each store method is available on `Store`, `BasicStore`, `Cluster`, `Client`, `SharedStore` ' +
-    'and `LockedStore`, unless its entry lists the type under "Not available on".',
+    'Each store method is available on `Store`, `BasicStore`, `Cluster`, `Client`, `EmbeddedStore`, ' +
+    '`SharedStore` and `LockedStore`, unless its entry lists the type under "Not available on".',
   entry: 'balsa',
   sections: [
     section(
@@ -84,7 +84,7 @@ const cluster: PageOutline = {
     '[Events](events.md) and [Faults](faults.md).',
   entry: 'balsa',
   sections: [
-    section('Opening a store', '', 'createCluster connect openStore'),
+    section('Opening a store', '', 'createCluster connect openStore EmbeddedStore'),
     section(
       'The cluster',
       'Cluster',

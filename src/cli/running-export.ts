@@ -10,9 +10,8 @@
 
 import { isRaftError, RaftError } from '../base/errors.js';
 import { sleep, systemClock } from '../base/time/clock.js';
-import { writeExport } from '../cluster/backups/export-file.js';
+import { exportThroughGateway } from '../cluster/backups/gateway-export.js';
 import type { Operator } from '../cluster/shared/operator.js';
-import type { ExportPart } from '../replica/snapshots/export-stream.js';
 import { callGateway } from '../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../status/status.js';
 import type { BackupDescription } from '../storage/descriptions.js';
@@ -61,8 +60,9 @@ export async function exportRunning(
     const source = sourceAmong(await callGateway(operator, ['nodes'], limit), minIndex ?? Infinity);
     if (minIndex === undefined) rejectIfNewerBackup(target.file, source.lastApplied);
     try {
-      const wanted = { node: source.id, minIndex: minIndex ?? source.lastApplied };
-      const index = await fetchInto(target, { operator, limit, ...wanted });
+      const wanted = { nodeId: source.id, minIndex: minIndex ?? source.lastApplied };
+      const request = { ...wanted, target: target.file, codec: target.codec };
+      const { index } = await exportThroughGateway(operator, request, limit);
       return { index, isComplete: minIndex !== undefined };
     } catch (error) {
       // The node may be busy with other exports, so retry until the timeout.
@@ -109,23 +109,4 @@ function sourceAmong(nodes: readonly NodeStatus[], minIndex: number): NodeStatus
     throw new RaftError('RAFT_NO_QUORUM', message);
   }
   return source;
-}
-
-interface Source {
-  readonly operator: Operator;
-  readonly limit: CallLimit;
-  readonly node: string;
-  readonly minIndex: number;
-}
-
-/** Streams one node's snapshot into the file, and resolves to the index of its last log entry. */
-async function fetchInto({ file, codec }: ExportTarget, source: Source): Promise<number> {
-  const { operator, limit, node, minIndex } = source;
-  const machines = await callGateway(operator, ['beginExport', node, minIndex], limit);
-  const read = async (): Promise<ExportPart> => {
-    const { base64, ...part } = await callGateway(operator, ['readExport'], limit);
-    return { ...part, bytes: Buffer.from(base64, 'base64') };
-  };
-  const { signal } = limit;
-  return (await writeExport(file, { description: { machines, codec }, read, signal })).index;
 }

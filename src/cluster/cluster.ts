@@ -49,7 +49,14 @@ import type {
   TurnReport,
 } from '../status/status.js';
 import type { Assembly } from './assembly.js';
-import { type BackupOptions, type ExportedSnapshot, exportSnapshot } from './backups/backup.js';
+import {
+  type BackupOptions,
+  type BackupParts,
+  type ExportedSnapshot,
+  exportFromNode,
+  exportSnapshot,
+} from './backups/backup.js';
+import type { EmbeddedStore } from './embedded-store.js';
 import type { OrClient, WithClients } from './faults/client-objects.js';
 import type { DiskFaults } from './faults/disk-faults.js';
 import type { FaultMethods } from './faults/fault-methods.js';
@@ -82,6 +89,7 @@ import { type LeaderOptions, Waits } from './waits.js';
 export class Cluster
   implements
     Store,
+    EmbeddedStore,
     ObservationMethods,
     MembershipMethods,
     FaultMethods,
@@ -297,8 +305,12 @@ export class Cluster
    * `RAFT_INVALID_OPTION`.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
-    const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
-    const parts = { assembly: this.#assembly, client: this.client, waitForLeader };
+    const parts: BackupParts = {
+      client: this.client,
+      findLeader: (limit) => this.waitForLeader(limit),
+      exportFrom: (request, signal) => exportFromNode(this.#assembly, request, signal),
+      failures: this.#assembly.failures,
+    };
     return exportSnapshot(parts, path, options);
   }
 

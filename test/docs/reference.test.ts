@@ -85,7 +85,7 @@ test('the entry for a method lists the store types that lack it, or the other ty
   t.is(of('store.expire'), 'Not available on BasicStore.');
   t.is(of('store.lock'), 'Not available on LockedStore.');
   t.is(of('cluster.waitForLeader'), undefined);
-  t.is(of('cluster.machine'), 'Also available on Client, SharedStore.');
+  t.is(of('cluster.machine'), 'Also available on Client, EmbeddedStore, SharedStore.');
 });
 
 /** Strips Markdown syntax, leaving the text that a reader sees. */

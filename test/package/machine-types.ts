@@ -70,6 +70,45 @@ export const machinePrograms: Record<string, string> = {
     is<unknown>()((await client.machine<b.MachineFactory>('').submit(1)).result, true);
     is<b.MachineClient>()(client.machine('untyped'), true);
   `,
+  'embedded-store.ts': `
+    import * as b from 'balsa';
+    import type { createStateMachine } from './ledger.js';
+    type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+    declare const is: <A>() => <B>(value: B, isSame: Same<A, B>) => void;
+    declare const shared: boolean, target: string, cluster: b.Cluster, open: b.OpenOptions;
+    const machines = { ledger: new URL('./ledger.js', import.meta.url) };
+    const embedded = is<b.EmbeddedStore>();
+    embedded(await b.openStore(), true);
+    embedded(await b.openStore(open), true);
+    embedded(await b.openStore({ dataDir: target, machines }), true);
+    embedded(await b.openStore({ dataDir: target, machines, shared }), true);
+    embedded(await b.openStore('./data'), true);
+    embedded(await b.openStore('/var/lib/shop', open), true);
+    embedded(await b.openStore(':memory:'), true);
+    embedded(await b.openStore(target, { machines }), true);
+    embedded(await b.openStore(target, { stateMachine: machines.ledger }), true);
+    embedded(await b.openStore(target, { shared }), true);
+    is<b.EmbeddedStore<number>>()(await b.openStore<number>('./data'), true);
+    is<b.SharedStore>()(await b.openStore('./data', { machines, shared: true }), true);
+    is<b.Store>()(await b.openStore(target), true);
+    is<b.Store>()(await b.openStore(target, open), true);
+    is<b.Store>()(await b.openStore(target, { retry: true }), true);
+    is<b.Store>()(await b.openStore(shared ? './data' : 'etcd://db'), true);
+    is<b.Store>()(await b.openStore('etcd://db'), true);
+
+    const store: b.EmbeddedStore = shared ? await b.openStore('.', { shared }) : cluster;
+    is<number>()(await store.machine<typeof createStateMachine>('').query('balance'), true);
+    is<b.ExportedSnapshot>()(await store.exportSnapshot('backup.balsa'), true);
+    is<b.ClusterStatus>()(await store.status(), true);
+    is<string>()(await store.prometheus(), true);
+    is<string>()((await store.once('node-down')).nodeId, true);
+    store.on('node-down', ({ nodeId }) => is<string>()(nodeId, true));
+    store.onAny((event) => is<b.SharedEvent>()(event, true));
+    // @ts-expect-error
+    store.status().nodes;
+    // @ts-expect-error
+    store.on('host-lost', () => {});
+  `,
   'async-machine.ts': `
     import type * as b from 'balsa';
     declare const cluster: b.Cluster;

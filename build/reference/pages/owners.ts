@@ -4,7 +4,15 @@ import type { Links } from './links.js';
 import { type Item, receiverOf } from './titles.js';
 
 /** The types of stores, from the one with the fewest members. */
-const storeTypes = ['BasicStore', 'Store', 'LockedStore', 'Client', 'SharedStore', 'Cluster'];
+const storeTypes = [
+  'BasicStore',
+  'Store',
+  'LockedStore',
+  'Client',
+  'EmbeddedStore',
+  'SharedStore',
+  'Cluster',
+];
 
 /** `store.` in a heading stands for all these types, and `cluster.` for one. */
 export function ownerNote({ declaration, member }: Item, library: Library, links: Links): string {

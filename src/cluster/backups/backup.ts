@@ -1,13 +1,14 @@
 /**
- * Implements `Cluster.exportSnapshot`, which backs up a running cluster to a file.
+ * Implements `exportSnapshot`, which backs up a running cluster or a shared store to a file.
  *
  * The export first gets a read index (ReadIndex), so that the file contains every write
  * acknowledged before the call. It then asks the leader for a snapshot that covers that index, and
  * streams it to the file part by part (`export-file.ts`). If the leader fails or is busy, the
  * export starts over, possibly with a new leader, until the timeout.
  *
- * The other files of this directory validate the destination (`backup-path.ts`) and load a backup
- * into nodes that are not running (`restore.ts`).
+ * The other files of this directory stream the parts of a shared store (`gateway-export.ts`),
+ * validate the destination (`backup-path.ts`), and load a backup into nodes that are not running
+ * (`restore.ts`).
  */
 import { resolve } from 'node:path';
 import { isRaftError } from '../../base/errors.js';
@@ -21,7 +22,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { NodeCall, NodeCallResult, NodeCalls } from '../../replica/node/node-calls.js';
 import type { Assembly } from '../assembly.js';
 import { checkBackupPath } from './backup-path.js';
-import { type ExportedSnapshot, writeExport } from './export-file.js';
+import { type ExportedSnapshot, type ExportRequest, writeExport } from './export-file.js';
 
 export type { ExportedSnapshot };
 
@@ -36,11 +37,15 @@ export interface BackupOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The parts of a cluster that an export needs. */
+/** The parts of a store that an export needs. */
 export interface BackupParts {
-  readonly assembly: Assembly;
   readonly client: Client;
-  readonly waitForLeader: (options: WaitOptions) => Promise<NodeId>;
+  /** Resolves to the leader, or to `undefined` if the export should ask again later. */
+  findLeader(options: WaitOptions): Promise<NodeId | undefined>;
+  /** Makes one attempt to stream a node's snapshot to the file. */
+  exportFrom(request: ExportRequest, signal: AbortSignal): Promise<ExportedSnapshot>;
+  /** Why nodes have stopped, if this process runs them. */
+  readonly failures?: Assembly['failures'];
 }
 
 const path = text('a file path');
@@ -83,14 +88,14 @@ export async function exportSnapshot(
   });
   const minIndex = await parts.client.readIndex(left());
   for (const backoff = new ExponentialBackoff(pauseMs); ; deadline.throwIfReached()) {
-    const nodeId = await parts.waitForLeader(left());
+    const nodeId = await parts.findLeader(left());
     try {
-      return await exportFromNode(parts.assembly, { nodeId, minIndex, target }, deadline.signal);
+      if (nodeId) return await parts.exportFrom({ nodeId, minIndex, target }, deadline.signal);
     } catch (error) {
       deadline.throwIfReached();
       if (!retryableCodes.some((code) => isRaftError(error, code))) throw error;
     }
-    const failure = parts.assembly.failures.get(nodeId);
+    const failure = nodeId ? parts.failures?.get(nodeId) : undefined;
     if (failure?.code === 'RAFT_MACHINE_FAILED') {
       // That node has stopped. Probe with a read, which unlike the wait for a leader fails fast if
       // too few nodes are left.
@@ -103,10 +108,10 @@ export async function exportSnapshot(
   }
 }
 
-/** Makes one attempt to stream a snapshot from the given node to the target file. */
-async function exportFromNode(
+/** Makes one attempt to stream a snapshot from a node of this process to the target file. */
+export async function exportFromNode(
   { supervisor, codec }: Assembly,
-  { nodeId, minIndex, target }: { nodeId: NodeId; minIndex: number; target: string },
+  { nodeId, minIndex, target }: ExportRequest,
   signal: AbortSignal,
 ): Promise<ExportedSnapshot> {
   const child = supervisor.child(nodeId);

@@ -1,5 +1,5 @@
 /**
- * Writes a backup file from the snapshot parts that a node streams. Both `Cluster.exportSnapshot`
+ * Writes a backup file from the snapshot parts that a node streams. Both `exportSnapshot`
  * and the CLI's export command use it.
  *
  * The parts go to a temporary file, which is renamed once it is complete, and removed on an error,
@@ -11,6 +11,7 @@ import { untilAborted } from '../../base/time/call-deadline.js';
 import { cleanUp } from '../../base/time/clean-up.js';
 import { timeoutClock } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
+import type { NodeId } from '../../raft/index.js';
 import type { ExportPart } from '../../replica/snapshots/export-stream.js';
 import type { BackupDescription } from '../../storage/descriptions.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -18,12 +19,21 @@ import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.j
 import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { attempt, storageFailure } from '../../storage/storage-error.js';
 
-/** The result of `cluster.exportSnapshot()`, which describes the backup file that it wrote. */
+/** The result of `exportSnapshot()`, which describes the backup file that it wrote. */
 export interface ExportedSnapshot {
   /** The index of the last log entry that the backup file includes. */
   readonly index: number;
   /** The size of the exported state, in bytes. */
   readonly byteLength: number;
+}
+
+/** What one attempt to export asks for. */
+export interface ExportRequest {
+  readonly nodeId: NodeId;
+  /** The snapshot must include the log up to this index. */
+  readonly minIndex: number;
+  /** The path of the backup file. */
+  readonly target: string;
 }
 
 /** An export in progress on a node, from which the parts are read. */

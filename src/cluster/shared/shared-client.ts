@@ -4,8 +4,8 @@
  *
  * In a shared store, one process (the host) runs the nodes, and the others connect to it over a
  * socket. `SharedClient` extends the ordinary `EmbeddedClient` with events about the host, and with
- * `status`, `metrics` and `replaceNode`, which it forwards to the gateway, the thread that serves
- * the socket in the current host.
+ * `status`, `metrics`, `exportSnapshot` and `replaceNode`, which it forwards to the gateway, the
+ * thread that serves the socket in the current host.
  */
 
 import { resolve } from 'node:path';
@@ -30,6 +30,14 @@ import { prometheusText } from '../../status/prometheus.js';
 import type { SharedEvent } from '../../status/shared-event.js';
 import type { ClusterMetrics, ClusterStatus } from '../../status/status.js';
 import { clusterStatusOf } from '../../status/status-builder.js';
+import {
+  type BackupOptions,
+  type BackupParts,
+  type ExportedSnapshot,
+  exportSnapshot,
+} from '../backups/backup.js';
+import { GatewayExports } from '../backups/gateway-export.js';
+import type { EmbeddedStore } from '../embedded-store.js';
 import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.js';
 import { socketClock } from './socket-clock.js';
 
@@ -49,7 +57,10 @@ export interface SharedStatus extends ClusterStatus {
  * One process, called the host, runs the Raft nodes. If the host exits, another process takes over.
  * Use `on` to listen for cluster events, and for host events such as `host-lost`.
  */
-export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
+export interface SharedStore<V = Value>
+  extends Client<V>,
+    Pick<EmbeddedStore<V>, 'exportSnapshot'>,
+    EventSource<SharedEvent> {
   /**
    * Whether this process is the host: the one that runs the shared store's nodes. The value changes
    * when one process takes over from another.
@@ -89,19 +100,21 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
   replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
 }
 
-export class SharedClient extends EmbeddedClient implements SharedStore {
+export class SharedClient extends EmbeddedClient implements SharedStore, EmbeddedStore {
   readonly on: SharedStore['on'] = (kind, listener) => this.#peer.events.on(kind, listener);
   readonly onAny: SharedStore['onAny'] = (listener) => this.#peer.events.onAny(listener);
   readonly once: SharedStore['once'] = (kind, options) =>
     this.#peer.events.once(kind, options).finally(holdThread());
   readonly #peer: PeerView;
   readonly #name: string | undefined;
+  readonly #exports: GatewayExports;
 
   /** `name` is the label for the store's Prometheus metrics. */
   constructor(setup: ClientSetup, peer: PeerView, name?: string) {
     super({ ...setup, clock: socketClock, wallClock: wallClockMs });
     this.#peer = peer;
     this.#name = name;
+    this.#exports = new GatewayExports(peer.calls, peer.codec);
   }
 
   get isHost(): boolean {
@@ -120,6 +133,15 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
   async prometheus(options: WaitOptions = {}): Promise<string> {
     const [status, metrics] = await Promise.all([this.status(options), this.metrics(options)]);
     return prometheusText(this.#name, status, metrics);
+  }
+
+  exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
+    const parts: BackupParts = {
+      client: this,
+      findLeader: async (limit) => (await this.status(limit)).leaderId,
+      exportFrom: (request, signal) => this.#exports.run(request, signal),
+    };
+    return exportSnapshot(parts, path, options).finally(holdThread());
   }
 
   async replaceNode(node: NodeId, options: ReplaceNodeOptions = {}): Promise<NodeId> {

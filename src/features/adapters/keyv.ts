@@ -44,7 +44,8 @@ export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {
   /**
    * Pass `'default'` to use the entries of a Keyv instance that has no namespace, such as those that
    * balsa 0.8.0 or earlier stored. All instances that do so share their entries. Pass any other
-   * name to Keyv itself, whose namespace takes precedence over this option.
+   * name to Keyv itself, whose namespace takes precedence over this option. Default: none, so Keyv
+   * needs a namespace.
    */
   readonly namespace?: 'default';
 }

@@ -3,6 +3,7 @@
  * simulated cluster. It is a store client for the test's own reads and writes, extended with the
  * fault injection and membership methods of a live `Cluster`.
  */
+import { RaftError } from '../../base/errors.js';
 import type { Client } from '../../client/client.js';
 import type { OrClient, WithClients } from '../../cluster/faults/client-objects.js';
 import { FaultResolver } from '../../cluster/faults/fault-resolver.js';
@@ -121,6 +122,17 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   return extend(trackedStore(bed, bed.test));
 }
 
+/** The methods of `EmbeddedStore` that need real nodes. Each throws an error that says so. */
+const unsimulated = Object.fromEntries(
+  ['exportSnapshot', 'metrics', 'prometheus', 'on', 'onAny', 'once'].map((method) => {
+    const fail = (): never => {
+      const message = `${method}() is not available in a simulation. Call it outside the code that you simulate.`;
+      throw new RaftError('RAFT_WRONG_SERVER', message, { details: { outcome: 'rejected' } });
+    };
+    return [method, fail];
+  }),
+);
+
 type Extend = (store: Client) => SimCluster;
 
 /** Returns a function that adds the fault and membership methods of a cluster to a store. */
@@ -158,7 +170,7 @@ function extenderOf(bed: TestBed, cluster: StoreCluster, log: FaultLog): Extend 
     heal: (options) => network.heal(options),
   };
   return (store) =>
-    Object.defineProperty(Object.assign(store, methods), 'nodes', {
+    Object.defineProperty(Object.assign(store, unsimulated, methods), 'nodes', {
       get: () => [...world.members.ids],
     });
 }

@@ -190,6 +190,7 @@ export class OperatorCalls {
       return this.#callNode(caller.exporter, call, { timeoutMs: requestMsMax, signal });
     },
     readExport: (_args, { signal, closed }) => this.#readExport(this.#caller(closed), signal),
+    endExport: (_args, { closed }) => this.#endExport(this.#caller(closed)),
     look: (_args, { closed }) => this.#poll(this.#caller(closed), closed),
     order: ([order], { signal, closed }) => {
       const caller = this.#caller(closed);

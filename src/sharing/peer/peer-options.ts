@@ -3,6 +3,7 @@
  * peer's handshake message (`Hello`) and its client limits.
  */
 
+import type { CodecName } from '../../api/codec.js';
 import type { EventHub } from '../../base/runtime/events.js';
 import type { ClientOptions } from '../../client/options.js';
 import type { ClientSetup } from '../../client/setup.js';
@@ -22,6 +23,8 @@ import type { LivenessSocket } from './liveness-socket.js';
 /** The parts of a peer that its store may expose. */
 export interface PeerView {
   readonly calls: GatewayCalls;
+  /** The codec of the stored values. */
+  readonly codec: CodecName;
   readonly events: EventHub<SharedEvent>;
   readonly hostPid: number;
   readonly isHost: boolean;

@@ -47,6 +47,8 @@ export interface OperatorMethods {
   beginExport(node: NodeId, minIndex: number): MachineNames;
   /** Returns the next part of the export. A connection can have one export at a time. */
   readExport(): { name: SnapshotName; base64: string; isLast: boolean };
+  /** Cancels the connection's export, if it has one. */
+  endExport(): void;
   /**
    * Polls the cluster's status and the updates since the last poll. `news` is absent while the
    * application's thread is busy.
