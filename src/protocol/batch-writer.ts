@@ -76,7 +76,7 @@ export class BatchWriter {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   readonly #batchBytesMax: number;
-  readonly #checkFormat8: ((code: number) => void) | undefined;
+  readonly #checkFormat8: ((code: number, value: Uint8Array) => void) | undefined;
 
   #bytes: Buffer = Buffer.alloc(0);
   #view: DataView = viewOf(this.#bytes);
@@ -91,12 +91,12 @@ export class BatchWriter {
   #count = 0;
 
   /**
-   * `checkFormat8` is called with the opcode of each command whose value begins with a tag of data
+   * `checkFormat8` is called with the opcode and value of each command whose value begins with a tag of data
    * format 8, and may reject the command by throwing.
    */
   constructor(
     { keyBytesMax, valueBytesMax, batchBytesMax = Infinity }: BatchLimits = {},
-    checkFormat8?: (code: number) => void,
+    checkFormat8?: (code: number, value: Uint8Array) => void,
   ) {
     this.#checkFormat8 = checkFormat8;
     this.#batchBytesMax = batchBytesMax;
@@ -279,7 +279,8 @@ export class BatchWriter {
     argumentsEnd: number,
   ): boolean {
     if (argumentsEnd < 0) return false;
-    if (valueEnd > keyEnd && isFormat8Tag(this.#bytes[keyEnd])) this.#checkFormat8?.(code);
+    if (valueEnd > keyEnd && isFormat8Tag(this.#bytes[keyEnd]))
+      this.#checkFormat8?.(code, this.#bytes.subarray(keyEnd, valueEnd));
     const hasArguments = (flags & commandFlag.hasArguments) !== 0;
     const keyBytes = keyEnd - this.#at - (hasArguments ? longHeadBytes : headBytes);
     const isAscii = typeof key === 'string' && keyBytes === key.length;

@@ -3,17 +3,24 @@
  * store must use the same codec.
  *
  *     balsa   primitives, plain data and built-in types (docs/guide/keys.md); only balsa reads it
- *     json    what JSON can represent; a Date becomes a string, and a Map is rejected
+ *     json    what JSON can represent; a Date or a URL becomes a string, and a Map is rejected
  *     bytes   a Uint8Array or a Buffer, stored unchanged and read as a Buffer
  */
 
 import { isUint8Array } from 'node:util/types';
 import { optionError } from '../base/options/options.js';
 import { bufferOf, ownBufferOf } from './bytes.js';
-import { strictJsonToBytes } from './encoding/json-writer.js';
+import { dataJsonToBytes } from './encoding/json-writer.js';
 import { isValueTag } from './encoding/tags.js';
 import { checkValueSize } from './encoding/value-errors.js';
-import { decodeValue, requireAttached, unreadable, type Value, valueToBytes } from './value.js';
+import {
+  checkBytes,
+  decodeValue,
+  requireAttached,
+  unreadable,
+  type Value,
+  valueToBytes,
+} from './value.js';
 
 export interface Codec {
   /**
@@ -33,14 +40,14 @@ export interface Codec {
 /**
  * The name of a codec, which determines how a store serializes values. `balsa` supports plain data
  * and built-in types such as `Date`, `Map` and `Buffer`, in a format that only balsa can read.
- * `json` stores what `JSON.stringify` produces. `bytes` stores a `Uint8Array` unchanged, and
+ * `json` stores what `JSON.stringify` produces for plain data, dates, URLs and `Temporal` values. `bytes` stores a `Uint8Array` unchanged, and
  * returns a `Buffer`.
  */
 export type CodecName = 'balsa' | 'json' | 'bytes';
 
 export const codecs: Readonly<Record<CodecName, Codec>> = {
   balsa: { encode: valueToBytes, decode: decodeBalsa },
-  json: { encode: strictJsonToBytes, decode: decodeJson },
+  json: { encode: dataJsonToBytes, decode: decodeJson },
   bytes: { encode: encodeBytes, decode: decodeBytes },
 };
 
@@ -65,6 +72,7 @@ function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
     );
   }
   checkValueSize({ byteLength: value.length, valueBytesMax });
+  checkBytes(value);
   return new Uint8Array(requireAttached(value));
 }
 

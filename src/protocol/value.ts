@@ -29,7 +29,7 @@ import {
   tagAscii,
   tagBuffer,
   tagBytes,
-  tagErrorFields,
+  tagExtended,
   tagPlain,
   tagStructured,
   tagUtf8,
@@ -54,8 +54,9 @@ import {
 } from './text.js';
 
 /**
- * A value that can be stored: anything that `structuredClone` accepts, except platform objects such
- * as a `Blob`, and objects that have a `toJSON` method or hidden state such as private fields.
+ * A value that can be stored: a primitive, a plain object, an array, or one of the built-in types
+ * `Date`, `Map`, `Set`, `RegExp`, `URL`, a `Temporal` value, an error or binary data. An instance of
+ * any other class is rejected, because it would come back without that class.
  */
 export type Value = unknown;
 
@@ -303,7 +304,7 @@ function decodeParts(source: ByteReader): Value {
     const tag = readTag(source);
     let value: Value;
     if (tag === tagPlain) value = readPlain(source);
-    else if (tag === tagStructured || tag === tagErrorFields) value = readStructured(source);
+    else if (tag === tagStructured || tag === tagExtended) value = readStructured(source);
     else if (tag === tagV8) value = readV8Value(source);
     else
       throw new Error(
@@ -326,15 +327,20 @@ function bufferIn(range: ByteRange): Buffer {
 }
 
 function tagOfBytes(bytes: Uint8Array, rules: EncodingRules): number {
+  checkBytes(bytes, rules);
+  return rules.format >= 8 && Buffer.isBuffer(bytes) ? tagBuffer : tagBytes;
+}
+
+/** Throws `RAFT_VALUE_NOT_CLONEABLE` if a byte array has a subclass or a `toJSON` of its own. */
+export function checkBytes(bytes: Uint8Array, rules: EncodingRules = userRules): void {
   const { toJSON } = bytes as Partial<Buffer>;
-  if (bytes.constructor === Uint8Array && !toJSON) return tagBytes;
-  if (bytes.constructor === Buffer && toJSON === bufferToJson && rules.isFormat8) return tagBuffer;
+  if (bytes.constructor === Uint8Array && !toJSON) return;
+  if (bytes.constructor === Buffer && toJSON === bufferToJson) return;
   try {
     rules.check(bytes, 'view');
   } catch (cause) {
     throw notCloneable(cause);
   }
-  return rules.isFormat8 && Buffer.isBuffer(bytes) ? tagBuffer : tagBytes;
 }
 
 function encodeString(text: string, target: Buffer, at: number, end: number): number {
@@ -376,7 +382,7 @@ export function requireAttached(bytes: Uint8Array): Uint8Array {
 function encodeToWriter(value: Value, valueBytesMax: number, rules: EncodingRules): ByteWriter {
   const out = ByteWriter.take(Math.min(valueBytesMax, anyValueBytesMax));
   if (!tryWritePlain(out, value, rules)) writeStructured(out, value, rules);
-  if (rules.isFormat8 && out.areBuffers.length > 0) markBuffers(out);
+  if (rules.format >= 8 && out.areBuffers.length > 0) markBuffers(out);
   if (out.at > valueBytesMax) throw valueTooLarge({ byteLength: out.at, valueBytesMax });
   out.release();
   return out;
@@ -401,7 +407,7 @@ function writeStructured(out: ByteWriter, value: Value, rules: EncodingRules): v
   out.uint8(tagStructured);
   const writer = new StructuredWriter(out, rules);
   writer.write(value);
-  if (writer.hasErrorFields) out.bytes[0] = tagErrorFields;
+  if (writer.isExtended) out.bytes[0] = tagExtended;
   if (!writer.mayBePlain) return;
   // The value may be plain after all: a getter may have returned plain data this time, or the first
   // attempt ran out of stack. Plain data must have a single encoding, or the value would not equal

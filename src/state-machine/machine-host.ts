@@ -15,7 +15,8 @@ import { crc32 } from '../base/runtime/builtins.js';
 import type { BatchReader } from '../protocol/batch-reader.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
 import { type Machine, resultBytesMax } from '../protocol/custom-machine.js';
-import { rulesOfFormat } from '../protocol/encoding/rules.js';
+import { type EncodingRules, rulesOfFormat, userRules } from '../protocol/encoding/rules.js';
+import { hasListedClass } from '../protocol/encoding/supported.js';
 import { outcome } from '../protocol/outcome.js';
 import type { ResponseWriter } from '../protocol/response.js';
 import {
@@ -73,6 +74,7 @@ export class MachineHost {
   readonly replays: readonly string[];
   /** The checksum of the results since `takeResultsChecksum`, if there were any. */
   #resultsChecksum: number | undefined;
+  #isChecksumComparable = true;
   /** The snapshots that are being read for a checkpoint or an export. */
   readonly #openSnapshots = new Set<OpenSnapshot>();
   /** The snapshot that `checksum` is reading, if any. */
@@ -123,11 +125,30 @@ export class MachineHost {
     return result;
   }
 
-  /** Returns a checksum of the results since the last call, or `undefined` if there were none. */
-  takeResultsChecksum(): number | undefined {
+  /**
+   * Returns a checksum of the results since the last call, or `undefined` if there were none.
+   * `isComparable` is false if the release that first applied the commands may have had another.
+   */
+  takeResultsChecksum(): { readonly sum: number; readonly isComparable: boolean } | undefined {
     const sum = this.#resultsChecksum;
+    const isComparable = this.#isChecksumComparable;
     this.#resultsChecksum = undefined;
-    return sum === undefined ? undefined : sum >>> 0;
+    this.#isChecksumComparable = true;
+    return sum === undefined ? undefined : { sum: sum >>> 0, isComparable };
+  }
+
+  /**
+   * Returns the rules for a result. Before data format 9, it depended on the source text of a class
+   * whether its instances were stored or rejected, so a replay cannot tell which of the two happened.
+   */
+  #rulesOf(format: number): EncodingRules {
+    const rules = rulesOfFormat(format);
+    if (rules === userRules) return rules;
+    const check: EncodingRules['check'] = (object, kind) => {
+      if (kind === 'error' || !hasListedClass(object, kind)) this.#isChecksumComparable = false;
+      rules.check(object, kind);
+    };
+    return { ...rules, check };
   }
 
   #apply(command: BatchReader, logged: LoggedCommand): CommandResult {
@@ -144,7 +165,7 @@ export class MachineHost {
       return commandResult(outcome.resultLost, valueToBytes(storedPromiseResult));
     }
     try {
-      const rules = rulesOfFormat(command.format);
+      const rules = this.#rulesOf(command.format);
       const byteLength = encodeValue(result, shortResult, 0, shortResult.length, undefined, rules);
       if (byteLength < 0)
         return commandResult(outcome.done, longResult(result, valueBytesMax, rules));

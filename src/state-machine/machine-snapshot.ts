@@ -2,6 +2,7 @@
  * Normalizes and validates what the `snapshot()` method of a custom (user-supplied) state machine
  * returns: either one `Uint8Array`, or a synchronous iterable of them.
  */
+import { isUint8Array } from 'node:util/types';
 import type { Machine } from '../protocol/custom-machine.js';
 import { mustBeSynchronous, requireSynchronous } from '../protocol/synchronous.js';
 
@@ -16,9 +17,9 @@ export function* piecesOf(
   if (!isIterable && Symbol.asyncIterator in Object(snapshot)) {
     throw new TypeError(mustBeSynchronous('snapshot', 'returned an async iterable'));
   }
-  for (const piece of snapshot instanceof Uint8Array || !isIterable ? [snapshot] : snapshot) {
+  for (const piece of isUint8Array(snapshot) || !isIterable ? [snapshot] : snapshot) {
     requireSynchronous('snapshot', piece);
-    if (!(piece instanceof Uint8Array)) {
+    if (!isUint8Array(piece)) {
       throw new TypeError(
         `snapshot() must return a Uint8Array or an iterable of them, but it produced ${typeText(piece)}`,
       );

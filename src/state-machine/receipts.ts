@@ -154,12 +154,13 @@ export class Receipts {
     this.#isOfThisRun = time.run === this.#start.run;
     for (const machine of this.#machines.values()) {
       const { id, host, identity, check } = machine;
-      const results = host.takeResultsChecksum();
-      if (results === undefined) continue;
+      const checksum = host.takeResultsChecksum();
+      if (checksum === undefined) continue;
+      const { sum: results, isComparable } = checksum;
       const { code } = identity;
       const configuration = identity.takeConfiguration();
       const made = { index, term, commands, machine: id, code, configuration, results, state: 0 };
-      const stored = check.endBatch({ index, term, settings }, made);
+      const stored = check.endBatch({ index, term, settings }, made, { isComparable });
       if (stored === undefined) this.#unstored.push(made);
       machine.stateless = stored?.state ? undefined : made;
       this.lastCommandIndex = index;

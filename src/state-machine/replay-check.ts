@@ -131,8 +131,13 @@ export class ReplayCheck {
 
   /**
    * Checks the outcome of a batch. Returns the stored receipt if that makes a new one unnecessary.
+   * Unless the results are comparable, only the state is compared.
    */
-  endBatch(entry: AppliedEntry, made: Receipt): Receipt | undefined {
+  endBatch(
+    entry: AppliedEntry,
+    made: Receipt,
+    { isComparable }: { readonly isComparable: boolean },
+  ): Receipt | undefined {
     const standing = this.#standingOf(entry);
     const version = this.#stampIn(entry.settings)?.[2] ?? '';
     const stored = this.#receiptFor(entry, made.commands);
@@ -145,7 +150,8 @@ export class ReplayCheck {
       return stored.code === made.code ? stored : undefined;
     }
     const facts = { index: made.index, version, isKnown: standing === 'foreign' };
-    if (stored.results !== made.results) throw this.#refusal(facts, differentResult);
+    if (isComparable && stored.results !== made.results)
+      throw this.#refusal(facts, differentResult);
     if (standing === 'foreign') this.#unproven = { receipt: stored, version };
     else if (this.#hasOtherState(stored)) throw this.#refusal(facts, differentState);
     return standing === 'foreign' || stored.code === made.code ? stored : undefined;

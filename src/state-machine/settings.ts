@@ -60,7 +60,7 @@ export interface StoreSettings extends StoreLimits {
  * added or its result changes. Entries logged under earlier rules must keep their results, even
  * rejections, which `test/state-machine/rules.test.ts` checks.
  */
-export const currentRules = 8;
+export const currentRules = 9;
 
 /** Logs before data format 4 were written with these defaults, so they must never change. */
 const limits = {

@@ -76,6 +76,8 @@ export interface FakeClusterOptions {
   readonly fragmentBytesMax?: number;
   /** The data format that the client assumes the nodes to use. */
   readonly hostFormat?: () => number;
+  /** The state machines that the client assumes the nodes to have. */
+  readonly machines?: readonly string[];
 }
 
 const clientActor: ActorId = 20;
@@ -142,6 +144,7 @@ export class FakeCluster implements AsyncDisposable {
       options: options.client ?? {},
       clock: this.clock,
       failures: this.failures,
+      machines: options.machines ?? [],
       peer: hostFormat && {
         owner: 'guest',
         reader: new StoreReader([]),

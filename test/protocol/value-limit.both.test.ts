@@ -75,7 +75,7 @@ test('the json codec produces the same text as JSON.stringify(), and enforces th
     assertExact({ encode: jsonToBytes }, value, bytes);
     const strict = tryOrUndefined(() => codecs.json.encode(value));
     if (strict) assert.deepEqual(strict, bytes);
-    else assert.throws(() => codecs.json.encode(value), /of (Map|Set|Error|Symbol)\b|a Symbol/);
+    else assert.throws(() => codecs.json.encode(value), /of (Map|Set|Error|Symbol)\b|toJSON/);
   });
 
   await t.notThrowsAsync(fc.assert(law, { seed: 1, numRuns: 1_000, examples }));

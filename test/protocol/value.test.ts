@@ -44,12 +44,6 @@ test('values that MessagePack cannot represent, such as -0, sparse arrays and Ma
   const named = Object.assign([1, 2], { name: 'x' });
   const both = Object.assign([...named], { name: 'x' });
   delete both[0];
-  class Point {
-    x = 1;
-    norm(): number {
-      return this.x;
-    }
-  }
   const values: unknown[] = [
     -0,
     [-0],
@@ -59,7 +53,6 @@ test('values that MessagePack cannot represent, such as -0, sparse arrays and Ma
     named,
     both,
     { [Symbol.toStringTag]: 'Named', a: 1 },
-    new Point(),
     { toJSON: 1, constructor: 2, hasOwnProperty: 3 },
     JSON.parse('{"__proto__": {"a": 1}}'),
     new Map<unknown, unknown>([[{ a: 1 }, new Set([1, 'b'])]]),
@@ -249,15 +242,11 @@ test('with the call stack nearly full, a value is either rejected or encoded to 
   }
 });
 
-test('a class instance is encoded to the same bytes as a plain object with the same properties', (t) => {
-  class Point {
-    x = 1;
-  }
+test('an object without a prototype is encoded to the same bytes as a plain object with the same properties', (t) => {
   const bare = Object.assign(Object.create(null), { x: 1 });
 
-  t.true(encode(new Point()).equals(encode({ x: 1 })));
   t.true(encode(bare).equals(encode({ x: 1 })));
-  t.true(encode([new Point()]).equals(encode([{ x: 1 }])));
+  t.true(encode([bare]).equals(encode([{ x: 1 }])));
 });
 
 test('an array is encoded to the same bytes whether V8 represents it as holey or packed', (t) => {

@@ -79,7 +79,6 @@ const leaf = fc.oneof(
     .map(([source, flags]) => new RegExp(source, flags)),
 );
 
-class Account {}
 class Late extends RangeError {}
 const errors = [Error, EvalError, Late, ReferenceError, SyntaxError, TypeError, URIError];
 
@@ -87,7 +86,7 @@ const { tree } = fc.letrec<{ tree: unknown }>((tie) => {
   const part = tie('tree');
   const list = fc.array(part, { maxLength: 4 });
   const entries = fc.array(fc.tuple(key, part), { maxLength: 4 });
-  const prototype = fc.constantFrom(Object.prototype, null, Account.prototype);
+  const prototype = fc.constantFrom(Object.prototype, null);
   return {
     tree: fc.oneof(
       { maxDepth: 3 },
@@ -147,6 +146,11 @@ function contentsOf(value: object): unknown[] {
   if (types.isMap(value) || types.isSet(value)) return [...value.entries()].flat();
   if (types.isDate(value) || types.isBoxedPrimitive(value)) return [value.valueOf()];
   if (types.isRegExp(value)) return [value.source, value.flags];
+  if (value instanceof URL) return [value.href];
+  if (value instanceof Temporal.Duration)
+    return [`${value}`, value.seconds, value.milliseconds, value.microseconds, value.nanoseconds];
+  if (value instanceof Temporal.ZonedDateTime) return [`${value}`, value.epochNanoseconds];
+  if (`${Reflect.get(value, Symbol.toStringTag)}`.startsWith('Temporal.')) return [`${value}`];
   if (!types.isArrayBuffer(value)) return [];
   return [Reflect.get(value, 'maxByteLength'), ...new Uint8Array(value)];
 }

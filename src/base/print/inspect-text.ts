@@ -10,7 +10,7 @@
  */
 import { type InspectOptions, inspect } from 'node:util';
 import * as types from 'node:util/types';
-import { emptyLike, isError, sized, summary } from './placeholders.js';
+import { emptyLike, isError, sized, summary, temporalSummary } from './placeholders.js';
 import { digitsExceededBy, shortened } from './text-buffer.js';
 
 export interface InspectLimits
@@ -23,7 +23,8 @@ export interface InspectLimits
 
 /**
  * Returns the first `lengthMax` characters of `util.inspect(value)`. Does not invoke getters.
- * Proxies and objects with a custom `inspect` function are passed to `inspect` unchanged.
+ * Proxies and objects with a custom `inspect` function are passed to `inspect` unchanged. A
+ * `Temporal` value is shown with its text, which `inspect` leaves out.
  */
 export function inspectText(value: unknown, limits: InspectLimits): string {
   const { lengthMax, ...options } = limits;
@@ -85,6 +86,8 @@ class Walk {
     if (typeof value !== 'object' || value === null) return this.#primitive(value);
     if (types.isProxy(value)) return value;
     if (this.#limits.customInspect !== false && inspect.custom in value) return value;
+    const temporal = temporalSummary(value);
+    if (temporal) return this.#cut(temporal);
     const outer = this.#ancestors.get(value);
     if (outer) {
       this.#changes += 1;

@@ -72,3 +72,16 @@ export function summary(name: string, fields: object): object {
   const Named = Object.defineProperty(class {}, 'name', { value: name });
   return Object.assign(new Named(), fields);
 }
+
+/** Returns an object that shows a `Temporal` value, or `undefined` for any other object. */
+export function temporalSummary(value: object): object | undefined {
+  const prototype = Object.getPrototypeOf(value);
+  const name = prototype && Object.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value;
+  if (typeof name !== 'string' || !name.startsWith('Temporal.')) return undefined;
+  try {
+    return summary(name, { text: String(value) });
+  } catch {
+    // The object only has the prototype of such a value.
+    return undefined;
+  }
+}

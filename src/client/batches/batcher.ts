@@ -31,7 +31,7 @@ import {
   type Resolve,
   unstamped,
 } from './batch.js';
-import { checkFormat8Value } from './host-values.js';
+import { checkHostValue } from './host-values.js';
 import type { Requests } from './requests.js';
 
 /**
@@ -131,8 +131,8 @@ export class Batcher {
     this.#moveBytesMax = Math.max(moveBytesMax, requests.limits.valueBytesMax);
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
-    this.#writer = new BatchWriter(requests.limits, (code) =>
-      checkFormat8Value(code, requests.hostCodec, requests.hostFormat()),
+    this.#writer = new BatchWriter(requests.limits, (code, value) =>
+      checkHostValue(code, value, { codec: requests.hostCodec, format: requests.hostFormat() }),
     );
   }
 

@@ -232,13 +232,21 @@ export function jobErrorOf(thrown: unknown): JobError {
 
 /**
  * Returns an error's message followed by those of its causes. The causes matter: `fetch` only says
- * that it failed, and the error of `connect` has no message of its own.
+ * that it failed, and the error of `connect` has no message of its own. A `SuppressedError` has
+ * two: the error of a disposal, and the earlier error that it replaced.
  */
 function messageOf(thrown: unknown, causes: number): string {
   if (typeof thrown === 'string') return thrown;
-  const { message, errors, cause = errors?.[0] } = Object(thrown);
+  const { message, errors, error, suppressed, cause = errors?.[0] } = Object(thrown);
   if (typeof message !== 'string') return inspectText(thrown, thrownLimits);
-  const why = cause === undefined || causes === 0 ? '' : messageOf(cause, causes - 1);
+  // The earlier error comes first, because the message may be truncated.
+  const reasons =
+    suppressed !== undefined && 'error' in Object(thrown) ? [suppressed, error] : [cause];
+  const why = reasons
+    .flatMap((reason) =>
+      reason === undefined || causes === 0 ? [] : messageOf(reason, causes - 1),
+    )
+    .join('; then ');
   return message.includes(why) ? message : [message, why].filter(Boolean).join(': ');
 }
 

@@ -4,22 +4,19 @@
  * The store rejects an object with a `toJSON`, because it holds the only copy and cannot know
  * whether the object or its JSON form is meant. A cached row or a job's data is only a copy of data
  * that is stored elsewhere, so its JSON form is the right one. Unlike a JSON round trip, this step
- * keeps the built-in types that the codec can store, such as `Date`, `Map`, `Buffer` and `bigint`.
+ * keeps the built-in types that the codec can store, such as `Date`, `URL`, `Map` and `Buffer`.
  */
 import { isProxy } from 'node:util/types';
 import type { Value } from '../../api/store.js';
 import { isRaftError, tryOrUndefined } from '../../base/errors.js';
+import { isPlain } from '../../base/options/fields.js';
 import { keysOfArray } from '../../protocol/encoding/array-keys.js';
 import { levelsMax } from '../../protocol/encoding/byte-reader.js';
-import {
-  customToJsonOf,
-  rejectHiddenState,
-  toJsonAdvice,
-} from '../../protocol/encoding/hidden-state.js';
 import { kindOf, type ObjectKind } from '../../protocol/encoding/kind.js';
 import { errorOf, setHidden, setProperty } from '../../protocol/encoding/parts.js';
 import { errorNames } from '../../protocol/encoding/structured-format.js';
 import { dataFieldsOf, hiddenFieldsOf } from '../../protocol/encoding/structured-writer.js';
+import { customToJsonOf, rejectInstance, toJsonAdvice } from '../../protocol/encoding/supported.js';
 import {
   checkValueSize,
   mapKey,
@@ -33,9 +30,9 @@ import { valueToBytes } from '../../protocol/value.js';
  * of that method. Dates, byte arrays and other objects without children are shared with the
  * original.
  *
- * Throws `RAFT_VALUE_NOT_CLONEABLE` if a `toJSON` or a getter throws, or if an object has hidden
- * state and no `toJSON`. Throws `RAFT_VALUE_TOO_LARGE` as
- * soon as the result is certain to exceed `bytesMax`.
+ * Throws `RAFT_VALUE_NOT_CLONEABLE` if a `toJSON` or a getter throws, or for an instance that has
+ * no `toJSON` and that the store would reject. Throws `RAFT_VALUE_TOO_LARGE` as soon
+ * as the result is certain to exceed `bytesMax`.
  */
 export function applyToJson(value: Value, bytesMax: number): Value {
   return new Copier(bytesMax).copyRoot(value);
@@ -118,9 +115,8 @@ class Copier {
     }
     const kind = kindBehindProxy(part);
     if (kind === undefined) return part;
-    // Skip the check for hidden state if the object's `toJSON` returned `this`, which means that
-    // its visible properties are the intended form.
-    if (!this.#results.has(part) && !isProxy(part)) rejectHiddenState(part, kind, toJsonAdvice);
+    // An object that still has a `toJSON` is the result of one, which has chosen its properties.
+    if (!customToJsonOf(part)) rejectInstance(part, kind, toJsonAdvice);
     if (kind === 'object') return this.#copyProperties(part, {}, Object.keys(part));
     if (kind === 'array') return this.#copyArray(part as unknown[]);
     if (kind === 'map') return this.#copyMap(part);
@@ -211,10 +207,10 @@ function isObject(value: unknown): value is object {
 
 /**
  * Treats a proxy for an array or a plain object as its target, because ORMs use such proxies to
- * track changes. Returns `undefined` for an object that the codec will reject, such as a `Promise`.
+ * track changes. Returns `undefined` for an object that the codec will reject, such as another proxy.
  */
 function kindBehindProxy(object: object): ObjectKind | undefined {
   if (!isProxy(object)) return tryOrUndefined(() => kindOf(object));
   if (Array.isArray(object)) return 'array';
-  return Object.getPrototypeOf(object) === Object.prototype ? 'object' : undefined;
+  return isPlain(object) ? 'object' : undefined;
 }

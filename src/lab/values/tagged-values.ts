@@ -8,6 +8,7 @@
  */
 import { type RaftError, tryOrUndefined } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
+import { temporalClassOf, temporalNames } from '../../protocol/encoding/temporal.js';
 import { jsonOfValue, tagProperty } from './value-json.js';
 
 type Pairs = [string, unknown][];
@@ -33,6 +34,10 @@ const constructors: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
     Number: (name: string) => Number(name),
     Date: (time: string | null) => new Date(time ?? Number.NaN),
     RegExp: ([source, flags]: [string, string]) => new RegExp(source, flags),
+    URL: (href: string) => new URL(href),
+    ...Object.fromEntries(
+      temporalNames.map((name) => [name, (item: unknown) => temporalClassOf(name).from(item)]),
+    ),
     Map: (pairs: Pairs) => new Map(pairs),
     Set: (values: unknown[]) => new Set(values),
     Object: (pairs: Pairs) => Object.fromEntries(pairs),
@@ -69,7 +74,8 @@ export function parseTagged(json: unknown, level = 0): unknown {
   const message =
     `The value contains an object tagged "${tagProperty}": ${jsonOfValue(kind, 40).slice(0, 40)} ` +
     'that cannot be stored. That property marks a type that JSON lacks: undefined, BigInt, ' +
-    'Number, Date, RegExp, Map, Set, Object, Boxed or a binary type such as Uint8Array. ' +
+    'Number, Date, RegExp, URL, Map, Set, Object, Boxed, a Temporal type such as ' +
+    'Temporal.Instant, or a binary type such as Uint8Array. ' +
     'Write such an object exactly as "balsa get" prints it.';
   throw optionError('the value', message);
 }

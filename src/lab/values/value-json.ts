@@ -13,8 +13,9 @@ import { tryOrUndefined } from '../../base/errors.js';
 import { boundedText, digitsOf, type Write } from '../../base/print/text-buffer.js';
 import { printable } from '../../base/runtime/printable.js';
 import { bufferOf, plainBytesOf } from '../../protocol/bytes.js';
-import { isDense, viewNameOf } from '../../protocol/encoding/kind.js';
+import { isDense, typeNameOf, viewNameOf } from '../../protocol/encoding/kind.js';
 import { isValueTag } from '../../protocol/encoding/tags.js';
+import { durationFields, temporalNames } from '../../protocol/encoding/temporal.js';
 import { mapOutsideStrings } from '../text/scanning.js';
 
 export const tagProperty = '$balsa';
@@ -26,6 +27,9 @@ export const tagProperty = '$balsa';
  */
 const repeatedCharsMax = 2 ** 24;
 const repeatedLevelsMax = 1_000;
+
+/** The non-enumerable properties in which an error holds other errors, besides `cause`. */
+const nestedErrors = ['errors', 'error', 'suppressed'];
 
 /** Guesses which codec wrote these bytes. No JSON text starts with a tag byte of balsa's codec. */
 export function codecOfBytes(bytes: Uint8Array): CodecName {
@@ -122,6 +126,9 @@ class JsonWriter {
         message,
         stack,
         ...('cause' in value && { cause }),
+        ...Object.fromEntries(
+          nestedErrors.flatMap((key) => (key in value ? [[key, Reflect.get(value, key)]] : [])),
+        ),
         ...(value as object),
       });
     } else if (Array.isArray(value)) {
@@ -184,15 +191,28 @@ function jsonOfPrimitive(value: unknown, lengthMax: number): string {
 }
 
 /**
- * Serializes a date, a regular expression or binary data. Returns `undefined` for other objects.
+ * Serializes a date, a regular expression, a URL, a `Temporal` value or binary data. Returns
+ * `undefined` for other objects.
  */
 function jsonOfLeaf(value: object): string | undefined {
   if (types.isDate(value)) return tagged('Date', JSON.stringify(value));
   if (types.isRegExp(value)) return tagged('RegExp', JSON.stringify([value.source, value.flags]));
   if (types.isArrayBuffer(value)) return tagged('ArrayBuffer', base64(new Uint8Array(value)));
+  const name = typeNameOf(value);
+  if (name === 'Temporal.Duration') return tagged(name, jsonOfDuration(value as Temporal.Duration));
+  if (name === 'URL' || temporalNames.includes(name)) return tagged(name, JSON.stringify(value));
   if (!ArrayBuffer.isView(value)) return undefined;
   const kind = Buffer.isBuffer(value) ? 'Buffer' : viewNameOf(value);
   return tagged(kind, base64(new Uint8Array(value.buffer, value.byteOffset, value.byteLength)));
+}
+
+/** ISO 8601 text has no unit below a second, so 1,500 milliseconds are written as fields. */
+function jsonOfDuration(duration: Temporal.Duration): string {
+  const { milliseconds, microseconds, nanoseconds } = duration;
+  if ([milliseconds, microseconds, nanoseconds].every((count) => Math.abs(count) < 1_000))
+    return JSON.stringify(duration);
+  const fields = durationFields.map((field) => [field, Reflect.get(duration, field)]);
+  return JSON.stringify(Object.fromEntries(fields.filter(([, count]) => count !== 0)));
 }
 
 function base64(bytes: Uint8Array): string {

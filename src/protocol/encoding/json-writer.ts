@@ -8,11 +8,12 @@
  */
 import * as types from 'node:util/types';
 import { isRaftError } from '../../base/errors.js';
+import { isPlain } from '../../base/options/fields.js';
 import { bufferCopyOf } from '../bytes.js';
 import { writeWellFormed } from '../text.js';
 import { ByteWriter } from './byte-writer.js';
-import { rejectHiddenState, subjectOf, toJsonAdvice } from './hidden-state.js';
 import { kindOf } from './kind.js';
+import { rejectInstance, rejectToJson, subjectOf, toJsonAdvice } from './supported.js';
 import { anyValueBytesMax, notCloneable } from './value-errors.js';
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
@@ -27,30 +28,41 @@ const backslash = 0x5c;
  * or `RAFT_VALUE_TOO_LARGE`.
  */
 export function jsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
-  return encode(value, bytesMax, false);
+  return encode(value, bytesMax, 'anything');
 }
 
 /**
  * Like `jsonToBytes`, but also rejects an object whose contents JSON would silently drop, such as a
- * `Map`, an `Error`, or an instance with private fields and no `toJSON`.
+ * `Map`, an `Error`, or an instance without a `toJSON`.
  */
 export function strictJsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
-  return encode(value, bytesMax, true);
+  return encode(value, bytesMax, 'to-json');
 }
 
+/**
+ * Like `strictJsonToBytes`, but rejects an object with a `toJSON` too, unless it is a built-in one
+ * such as a `Date`. This is the `json` codec.
+ */
+export function dataJsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
+  return encode(value, bytesMax, 'data');
+}
+
+/** Which objects are accepted: all, data and objects with a `toJSON`, or only data. */
+type Accepted = 'anything' | 'to-json' | 'data';
+
 interface Walk {
-  readonly isStrict: boolean;
+  readonly accepted: Accepted;
   /** The objects that enclose the current part. They stay in place when an error is thrown. */
   readonly parents: object[];
   /** For each parent, the key of the child that is being written. */
   readonly keys: (string | number)[];
 }
 
-function encode(value: unknown, bytesMax: number, isStrict: boolean): Buffer {
+function encode(value: unknown, bytesMax: number, accepted: Accepted): Buffer {
   const out = ByteWriter.take(bytesMax);
-  const walk: Walk = { isStrict, parents: [], keys: [] };
+  const walk: Walk = { accepted, parents: [], keys: [] };
   try {
-    const json = jsonOf(value, '');
+    const json = jsonOf(value, '', walk);
     if (json !== undefined) writePart(out, json, walk);
   } catch (cause) {
     if (isRaftError(cause, 'RAFT_VALUE_TOO_LARGE')) throw cause;
@@ -76,13 +88,14 @@ class Elements {
 }
 
 /** Applies `toJSON` and returns the value to write, or `undefined` if JSON omits it. */
-function jsonOf(value: unknown, key: string | number): unknown {
+function jsonOf(value: unknown, key: string | number, walk: Walk): unknown {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
     return value;
   }
   const toJSON = (value as { toJSON?: unknown } | undefined)?.toJSON;
   let json = value;
   if (typeof toJSON === 'function') {
+    if (walk.accepted === 'data' && typeof value === 'object') rejectToJson(value as object);
     const isBuffer = toJSON === Buffer.prototype.toJSON && types.isUint8Array(value);
     json = isBuffer ? { type: 'Buffer', data: new Elements(value) } : toJSON.call(value, `${key}`);
   }
@@ -96,8 +109,10 @@ function writePart(out: ByteWriter, json: unknown, walk: Walk): void {
   else if (typeof json !== 'object' || json === null) writeAscii(out, `${json ?? null}`);
   else if (walk.parents.includes(json)) {
     throw new TypeError('JSON cannot represent a circular structure');
-  } else if (Array.isArray(json)) writeElements(out, json, walk);
-  else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, walk);
+  } else if (Array.isArray(json)) {
+    if (Object.getPrototypeOf(json) !== Array.prototype) rejectLoss(json, walk);
+    writeElements(out, json, walk);
+  } else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, walk);
   else writeInstance(out, json, walk);
 }
 
@@ -110,15 +125,21 @@ function writeInstance(out: ByteWriter, json: object, walk: Walk): void {
     // Check the size first, because listing the keys of a typed array creates a string for every
     // index.
     if (types.isTypedArray(json)) out.expect('"0":0,'.length * json.length);
-    else if (walk.isStrict) rejectDroppedContents(json);
+    rejectLoss(json, walk);
     writeProperties(out, json, walk);
   }
 }
 
-function rejectDroppedContents(json: object): void {
+/** Rejects an object that would lose its class or its contents, unless `walk` accepts anything. */
+function rejectLoss(json: object, { accepted }: Walk): void {
+  if (accepted === 'anything' || isPlain(json)) return;
   // An object that still has a `toJSON` is the result of one, which has chosen its properties.
-  if (types.isProxy(json) || 'toJSON' in json) return;
-  if (kindOf(json) === 'object') rejectHiddenState(json, 'object', toJsonAdvice);
+  if (typeof (json as { toJSON?: unknown }).toJSON === 'function') return;
+  const advice = accepted === 'to-json' ? toJsonAdvice : undefined;
+  const proxyKind = Array.isArray(json) ? 'array' : 'object';
+  const kind = types.isProxy(json) ? proxyKind : kindOf(json);
+  if (kind === 'object' || kind === 'array' || types.isTypedArray(json))
+    rejectInstance(json, kind, advice);
   else {
     throw new TypeError(
       `JSON would drop the contents of ${subjectOf(json)}. Convert it to an array, a string or a ` +
@@ -141,7 +162,7 @@ function writeElements(out: ByteWriter, array: ArrayLike<unknown>, walk: Walk): 
   for (let i = 0; i < length; i++) {
     walk.keys[level] = i;
     if (i > 0) out.uint8(comma);
-    writePart(out, jsonOf(array[i], i), walk);
+    writePart(out, jsonOf(array[i], i, walk), walk);
   }
   walk.parents.pop();
   writeAscii(out, ']');
@@ -154,7 +175,7 @@ function writeProperties(out: ByteWriter, object: object, walk: Walk): void {
   const level = walk.parents.push(object) - 1;
   for (const key of keys) {
     walk.keys[level] = key;
-    const json = jsonOf((object as Record<string, unknown>)[key], key);
+    const json = jsonOf((object as Record<string, unknown>)[key], key, walk);
     if (json === undefined) continue;
     if (out.at > start) out.uint8(comma);
     writeString(out, key);

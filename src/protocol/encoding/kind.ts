@@ -1,17 +1,17 @@
 /**
- * Classifies an object for the value encoders (array, date, map and so on), and rejects objects
- * that cannot be stored.
+ * Classifies an object for the value encoders (array, date, map and so on). `supported.ts` decides
+ * whether the object's class allows it to be stored.
  *
  * The classification uses an object's internal type instead of `instanceof`. It therefore works for
  * objects from another realm, as under Jest, and is not affected by subclassing or a replaced
- * prototype.
+ * prototype. A `URL` and a `Temporal` value are known by their `Symbol.toStringTag`.
  */
 import * as types from 'node:util/types';
 import { Pattern } from './parts.js';
-import { platformClassOf } from './platform.js';
+import { temporalNames } from './temporal.js';
 
 export type ObjectKind =
-  /** A plain object or a class instance, which is stored as its own enumerable properties. */
+  /** A plain object, or an instance of a class that is none of the other kinds. */
   | 'object'
   | 'array'
   | 'date'
@@ -22,7 +22,9 @@ export type ObjectKind =
   | 'regExp'
   | 'error'
   | 'domException'
-  | 'boxed';
+  | 'boxed'
+  | 'url'
+  | 'temporal';
 
 const tagOf = Object.prototype.toString;
 
@@ -34,7 +36,7 @@ export function prototypeOf(value: object): object | null {
   return Object.getPrototypeOf(value);
 }
 
-/** Returns the kind of an object. Throws a `TypeError` with the reason if it cannot be stored. */
+/** Returns the kind of an object. Throws a `TypeError` if no rules could store it. */
 export function kindOf(value: object, prototype: object | null = prototypeOf(value)): ObjectKind {
   if (Array.isArray(value)) return 'array';
   // A fast path for plain objects, because each `types` check is a call into C++.
@@ -56,9 +58,16 @@ export function kindOf(value: object, prototype: object | null = prototypeOf(val
   if (types.isRegExp(value) || prototype === Pattern.prototype) return 'regExp';
   if (types.isArrayBuffer(value)) return 'buffer';
   if (types.isBoxedPrimitive(value) && !types.isSymbolObject(value)) return 'boxed';
-  const name = platformClassOf(prototype) ?? (isExotic(value) ? tag.slice(8, -1) : undefined);
-  if (name !== undefined) throw new TypeError(`a ${name} has hidden state and cannot be cloned`);
-  return 'object';
+  const name = tag.slice(8, -1);
+  if (isExotic(value)) throw new TypeError(`a ${name} has hidden state and cannot be cloned`);
+  if (name === 'Object' || Object.hasOwn(value, Symbol.toStringTag)) return 'object';
+  if (name === 'URL' && 'href' in value) return 'url';
+  return temporalNames.includes(name) ? 'temporal' : 'object';
+}
+
+/** Returns the name of an object's built-in type, such as `Map` or `Temporal.Instant`. */
+export function typeNameOf(value: object): string {
+  return tagOf.call(value).slice(8, -1);
 }
 
 /**

@@ -66,6 +66,10 @@ export const mark = {
    * the hidden ones (`hiddenFieldsOf`), and the enumerable ones. Since data format 8.
    */
   errorWithFields: 24,
+  /** The `href` as a string. Since data format 9. */
+  url: 25,
+  /** An index into `temporalNames`, and the primitives of `temporal.ts`. Since data format 9. */
+  temporal: 26,
 } as const;
 
 /**

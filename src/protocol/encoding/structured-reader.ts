@@ -15,6 +15,7 @@ import {
   viewAt,
 } from './parts.js';
 import { errorNames, mark, viewNames } from './structured-format.js';
+import { temporalNames, temporalOf } from './temporal.js';
 
 export function readStructured(source: ByteReader): unknown {
   return new StructuredReader(source).part(1);
@@ -76,8 +77,14 @@ class StructuredReader {
       case mark.errorWithFields: {
         const inner = source.uint8();
         if (inner !== mark.error && inner !== mark.domException) throw unknownMark(inner);
-        const error = this.part(level, inner) as object;
-        return this.#properties(this.#properties(error, level, setHidden), level);
+        const error = this.#properties(
+          this.part(level, inner) as object,
+          level,
+          setHidden,
+        ) as Error;
+        if (Object.hasOwn(error, 'suppressed') && error.name === 'SuppressedError')
+          Object.setPrototypeOf(error, (globalThis.SuppressedError ?? Error).prototype);
+        return this.#properties(error, level);
       }
       default:
         return this.#add(readLeaf(source, found));
@@ -144,6 +151,10 @@ function readLeaf(source: ByteReader, found: number): object {
       return new Date(source.float64());
     case mark.regExp:
       return new RegExp(readString(source), readString(source));
+    case mark.url:
+      return new URL(readString(source));
+    case mark.temporal:
+      return temporalOf(temporalNames[source.uint8()], () => readPrimitive(source));
     case mark.boxed:
       return Object(readPrimitive(source));
     case mark.buffer:

@@ -3,8 +3,8 @@
  * uses it for values that are not plain (JSON-like) data, such as maps, sets, errors and circular
  * references.
  *
- * It preserves what a structured clone preserves, and also the name and fields of an error. Unlike
- * in a structured clone, a typed array or DataView is stored with only its own bytes, never with
+ * It preserves what a structured clone preserves, and also URLs, `Temporal` values, and the name
+ * and fields of an error. Unlike in a structured clone, a typed array or DataView is stored with only its own bytes, never with
  * the rest of an underlying buffer such as a pool. Two views of one buffer therefore no longer
  * share it after decoding.
  */
@@ -14,17 +14,25 @@ import { isRaftError } from '../../base/errors.js';
 import { keysOfArray } from './array-keys.js';
 import { levelsMax } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
-import { bytesOfView, hasElements, kindOf, type ObjectKind, viewNameOf } from './kind.js';
+import {
+  bytesOfView,
+  hasElements,
+  kindOf,
+  type ObjectKind,
+  typeNameOf,
+  viewNameOf,
+} from './kind.js';
 import { Pattern } from './parts.js';
-import { type EncodingRules, format7Rules } from './rules.js';
+import { type EncodingRules, errorFieldRules, userRules } from './rules.js';
 import { errorNames, mark, viewNames } from './structured-format.js';
+import { partsOfTemporal, temporalNames } from './temporal.js';
 import { anyValueBytesMax, mapKey, notCloneable, type PathStep } from './value-errors.js';
 
 export class StructuredWriter {
   /** Becomes false once the value is found to contain something that plain data cannot. */
   mayBePlain = true;
-  /** Whether the output has the mark `errorWithFields`. */
-  hasErrorFields = false;
+  /** Whether the output has a mark that data format 7 lacks. */
+  isExtended = false;
   readonly #out: ByteWriter;
   readonly #rules: EncodingRules;
   readonly #numbers = new Map<object, number>();
@@ -74,6 +82,7 @@ export class StructuredWriter {
   #object(value: object, kind: ObjectKind): void {
     const out = this.#out;
     if (!plainKinds.includes(kind)) this.mayBePlain = false;
+    if (kind === 'url' || kind === 'temporal') this.isExtended = true;
     if (kind === 'array') this.#array(value as unknown[]);
     else if (kind === 'map') this.#map(value);
     else if (kind === 'set') this.#set(value);
@@ -139,14 +148,14 @@ export class StructuredWriter {
   }
 
   #error(error: Error, kind: 'error' | 'domException'): void {
-    const { isFormat8 } = this.#rules;
-    const hidden = isFormat8 ? hiddenFieldsOf(error, kind) : [];
-    const visible = isFormat8 ? dataFieldsOf(error, this.#out.bytesMax) : [];
+    const rules = this.#rules;
+    const hidden = rules.format >= 8 ? hiddenFieldsOf(error, kind, rules) : [];
+    const visible = rules.format >= 8 ? dataFieldsOf(error, this.#out.bytesMax, rules) : [];
     if (hidden.length + visible.length === 0) {
       this.#bareError(error, kind);
       return;
     }
-    this.hasErrorFields = true;
+    this.isExtended = true;
     this.#out.uint8(mark.errorWithFields);
     this.#bareError(error, kind);
     this.#properties(error, [hidden, hidden.map((key) => Reflect.get(error, key))]);
@@ -159,7 +168,7 @@ export class StructuredWriter {
     out.uint8(mark[kind]);
     if (kind === 'error') {
       const inherited =
-        this.#rules.isFormat8 && error.message ? { value: error.message } : undefined;
+        this.#rules.format >= 8 && error.message ? { value: error.message } : undefined;
       const message = ownValueOf(error, 'message') ?? inherited;
       out.uint8(Math.max(0, errorNames.indexOf(`${name}`)));
       writePrimitive(out, message && `${message.value}`);
@@ -189,11 +198,15 @@ const plainKinds: readonly ObjectKind[] = ['object', 'array', 'date', 'view'];
  * functions, sockets and responses to their errors, which must not keep the error from being
  * stored.
  */
-export function dataFieldsOf(error: Error, bytesMax: number): string[] {
+export function dataFieldsOf(
+  error: Error,
+  bytesMax: number,
+  rules: EncodingRules = userRules,
+): string[] {
   return Object.keys(error).filter((key) => {
     const out = ByteWriter.take(Math.min(bytesMax, anyValueBytesMax));
     try {
-      new StructuredWriter(out, format7Rules).write(Reflect.get(error, key));
+      new StructuredWriter(out, errorFieldRules(rules)).write(Reflect.get(error, key));
       return true;
     } catch (cause) {
       return isRaftError(cause, 'RAFT_VALUE_TOO_LARGE');
@@ -205,14 +218,24 @@ export function dataFieldsOf(error: Error, bytesMax: number): string[] {
 
 /**
  * Returns the names of the properties that describe an error, but are neither enumerable nor
- * restored by its class: a custom `name`, the `errors` of an `AggregateError`, and the amounts of a
- * `QuotaExceededError`.
+ * restored by its class: a custom `name`, the `errors` of an `AggregateError`, the two errors of a
+ * `SuppressedError`, and the amounts of a `QuotaExceededError`.
  */
-export function hiddenFieldsOf(error: Error, kind: 'error' | 'domException'): string[] {
+export function hiddenFieldsOf(
+  error: Error,
+  kind: 'error' | 'domException',
+  rules: EncodingRules = userRules,
+): string[] {
+  const isSuppression = rules.format >= 9 && Object.hasOwn(error, 'suppressed');
   const isNeeded =
     kind === 'domException'
       ? { quota: 'quota' in error, requested: 'requested' in error }
-      : { name: !errorNames.includes(`${error.name}`), errors: Object.hasOwn(error, 'errors') };
+      : {
+          name: !errorNames.includes(`${error.name}`),
+          errors: Object.hasOwn(error, 'errors'),
+          error: isSuppression && Object.hasOwn(error, 'error'),
+          suppressed: isSuppression,
+        };
   const isHidden = (key: string): boolean =>
     !Object.getOwnPropertyDescriptor(error, key)?.enumerable;
   return Object.entries(isNeeded).flatMap(([key, needed]) => (needed && isHidden(key) ? key : []));
@@ -277,6 +300,15 @@ function writeLeaf(out: ByteWriter, value: object, kind: ObjectKind): void {
     out.uint8(mark.regExp);
     writePrimitive(out, source);
     writePrimitive(out, flags);
+  } else if (kind === 'url') {
+    out.uint8(mark.url);
+    // Parsing ensures that a lookalike, such as a polyfill's URL, can be read back.
+    writePrimitive(out, new URL((value as URL).href).href);
+  } else if (kind === 'temporal') {
+    const name = typeNameOf(value);
+    out.uint8(mark.temporal);
+    out.uint8(temporalNames.indexOf(name));
+    for (const part of partsOfTemporal(value, name)) writePrimitive(out, part);
   } else if (kind === 'boxed') {
     out.uint8(mark.boxed);
     writePrimitive(out, primitiveIn(value));

@@ -9,7 +9,7 @@
  *      5        plain (JSON-like) data as MessagePack     plain-writer.ts
  *      6        V8's wire format, read but never written  v8-value.ts
  *      7        any other supported value                 structured-format.ts
- *      8        like 7, with an error that has fields
+ *      8        like 7, with an error that has fields, a URL or a Temporal value
  *      16       a bitmap, and then a value with one of the tags above
  *      16 + n   like tag n, but every Uint8Array in the value is a Buffer
  *
@@ -30,7 +30,7 @@ export const tagBytes = 4;
 export const tagPlain = 5;
 export const tagV8 = 6;
 export const tagStructured = 7;
-export const tagErrorFields = 8;
+export const tagExtended = 8;
 const tagBuffers = 16;
 export const tagBuffer: number = tagBuffers + tagBytes;
 
@@ -41,13 +41,13 @@ function isBufferTag(byte: number): boolean {
     tag === tagBytes ||
     tag === tagPlain ||
     tag === tagStructured ||
-    tag === tagErrorFields
+    tag === tagExtended
   );
 }
 
 /** Whether a value in the `balsa` encoding can begin with this byte. */
 export function isValueTag(byte = 0): boolean {
-  return (byte >= tagAscii && byte <= tagErrorFields) || isBufferTag(byte);
+  return (byte >= tagAscii && byte <= tagExtended) || isBufferTag(byte);
 }
 
 /** Whether a value with this tag is unreadable for the releases before data format 8. */

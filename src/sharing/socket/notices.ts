@@ -30,7 +30,7 @@ import type { HostRun, ProcessRun } from './presence.js';
  * that the previous release would misread. Clients ignore unknown notices and fields from the
  * gateway.
  */
-export const protocolVersion = 5;
+export const protocolVersion = 6;
 /** The oldest protocol version that this release supports, which is that of 0.6.0 and 0.7.0. */
 export const oldestProtocol = 4;
 

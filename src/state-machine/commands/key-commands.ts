@@ -14,7 +14,7 @@
 import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { anyRevision, commandFlag, existingRevision, op } from '../../protocol/command.js';
-import { userRulesFormat } from '../../protocol/encoding/rules.js';
+import { format8Rules } from '../../protocol/encoding/rules.js';
 import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
@@ -248,7 +248,7 @@ function hasExpectedValue(contents: Contents, command: BatchReader): boolean {
   const isOfBalsa = command.has(commandFlag.isOfBalsa);
   const value = bytesIn({ bytes: stored, start, end });
   // The client has removed the marks from the expected value.
-  const ignoresMarks = isOfBalsa && command.format >= userRulesFormat;
+  const ignoresMarks = isOfBalsa && command.format >= format8Rules.format;
   return isExpected(ignoresMarks ? withoutBufferMarks(value) : value, {
     bytes: bytesIn({ bytes, start: valueEnd, end: argumentsEnd }),
     isHash,

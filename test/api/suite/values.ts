@@ -4,6 +4,7 @@
  *
  * `once` is the option for an idempotency key, with which the store also keeps the call's result.
  */
+import { outline } from '../../protocol/values.js';
 import { type Fact, until } from './stage.js';
 
 class User {
@@ -22,6 +23,13 @@ class Money {
   }
   get cents() {
     return this.#cents;
+  }
+}
+
+class Voucher {
+  uses = 0;
+  get isUsedUp() {
+    return this.uses > 0;
   }
 }
 
@@ -44,7 +52,46 @@ const shapes = [
   (bytes) => [Uint8Array.of(1), bytes],
 ];
 
+/** Pairs of values that differ, although `isDeepStrictEqual` finds most of them equal. */
+const builtIns = () => [
+  [new URL('https://a.example/1'), new URL('https://a.example/2')],
+  [new Temporal.Instant(1n), new Temporal.Instant(2n)],
+  [new Temporal.ZonedDateTime(0n, 'UTC'), new Temporal.ZonedDateTime(0n, 'Asia/Tokyo')],
+  [{ due: [new Temporal.PlainDate(2026, 1, 1)] }, { due: ['2026-01-01'] }],
+];
+
 export function testValues(fact: Fact): void {
+  fact('every write rejects an instance whose fields are all public', async (t, { store }) => {
+    for (const [name, write] of Object.entries(writes)) {
+      const writing = async () => await write(store, new Voucher());
+
+      await t.throwsAsync(writing, { code, message: /Voucher.*\{ \.\.\.value \}/ }, name);
+    }
+    t.is(await store.count(), 0);
+  });
+
+  fact(
+    'URLs and Temporal values come back as they are, and cas() and once compare their contents',
+    async (t, { store }) => {
+      for (const [at, [value, other]] of builtIns().entries()) {
+        const [equal] = builtIns()[at];
+        const run = (fingerprint, result) =>
+          store.transaction(() => result, { once: { key: `tx ${at}`, fingerprint } });
+        const first = await store.set('a', value, { once: `set ${at}` });
+        await run(value, value);
+
+        t.deepEqual(outline(await store.get('a')), outline(value));
+        t.deepEqual(outline((await store.cas('a', other, 0)).entry?.value), outline(value));
+        t.true((await store.cas('a', equal, 0)).succeeded);
+        t.deepEqual(await store.set('a', equal, { once: `set ${at}` }), first);
+        t.deepEqual(outline(await run(equal, 0)), outline(value));
+        await t.throwsAsync(store.set('a', other, { once: `set ${at}` }), { message: /different/ });
+        await t.throwsAsync(run(other, 0), { message: /different/ });
+      }
+    },
+    'anyValue',
+  );
+
   fact(
     'every write rejects an instance with private fields, and the error names its path',
     async (t, { store }) => {
@@ -170,9 +217,10 @@ export function testValues(fact: Fact): void {
 
       await t.throwsAsync(run(new User(), 1), { code });
       await t.throwsAsync(run(new Money(1), 1), { code });
+      await t.throwsAsync(run(new Voucher(), 1), { code });
       await t.throwsAsync(run(1, new Money(1)), { code });
+      await t.throwsAsync(run(1, new User()), { code });
       t.is(await store.get('runs'), undefined);
-      t.is(await run(1, new User()), 1, 'a hash exposes nothing');
     },
     'anyValue',
   );

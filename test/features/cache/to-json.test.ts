@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import * as fc from 'fast-check';
 import { copyOf, pack } from '../../../src/features/cache/format/payload.js';
+import { outline } from '../../protocol/values.js';
 import { cacheOf, storeOf } from './helpers.js';
 
 class User {
@@ -29,7 +30,6 @@ const withToJson = (object, toJSON) => Object.defineProperty(object, 'toJSON', {
 const values = {
   instance: () => new User(),
   nested: () => ({ page: [{ author: new User(1, new User(2)) }], at: new Date(0) }),
-  insideOtherClass: () => Object.assign(new Point(), { owner: new User() }),
   inherited: () => Object.assign(Object.create({ toJSON: () => 'public' }), { hash: 'SECRET' }),
   ownMethod: () => ({ hash: 'SECRET', toJSON: () => ({ id: 1 }) }),
   returnsItself: () =>
@@ -115,6 +115,14 @@ test('built-in types are preserved, also in the result of toJSON', (t) => {
   t.deepEqual(copied(runInNewContext('[new Date(5)]')), [new Date(5)]);
 });
 
+test('URLs and Temporal values are preserved, although they have a toJSON', (t) => {
+  const builtIns = [new URL('x:y'), new Temporal.Instant(1n), new Temporal.PlainTime(1)];
+
+  for (const value of [...builtIns, builtIns]) t.deepEqual(outline(copied(value)), outline(value));
+  t.deepEqual(outline(copied(new User(builtIns)).id), outline(builtIns));
+  t.is(copied(new (class extends URL {})('x:y')), 'x:y');
+});
+
 test('cycles and shared references survive toJSON', (t) => {
   const [ann, shared] = [new User('ann'), { at: new Date(0) }];
   ann.friend = new User('bob', ann);
@@ -190,7 +198,6 @@ test('any mix of class instances and JSON data has the same JSON after it is cop
       fc.array(tie('tree'), { maxLength: 3 }),
       fc.dictionary(fc.string(), tie('tree'), { maxKeys: 3 }),
       tie('tree').map((id) => new User(id)),
-      tie('tree').map((y) => Object.assign(new Point(), { y })),
     ),
   }));
 
@@ -201,28 +208,29 @@ test('any mix of class instances and JSON data has the same JSON after it is cop
   );
 });
 
-test.serial(
-  'an instance with private fields and no toJSON is rejected and not cached',
-  async (t) => {
-    class Money {
-      #cents = 499;
-      get cents() {
-        return this.#cents;
-      }
+test.serial('an instance without a toJSON is rejected and not cached', async (t) => {
+  class Money {
+    #cents = 499;
+    get cents() {
+      return this.#cents;
     }
-    const cache = cacheOf(await storeOf(t));
-    const rejection = {
-      code: 'RAFT_VALUE_NOT_CLONEABLE',
-      message: /^value\.id .*Money.*toJSON\(\)/,
-    };
+  }
+  const cache = cacheOf(await storeOf(t));
+  const rejection = {
+    code: 'RAFT_VALUE_NOT_CLONEABLE',
+    message: /^value\.id .*Money.*toJSON\(\)/,
+  };
 
-    await t.throwsAsync(cache.set('k', { id: new Money() }), rejection);
-    await t.throwsAsync(
-      cache.getOrLoad('k', () => new User(new Money())),
-      rejection,
-    );
+  await t.throwsAsync(cache.set('k', { id: new Money() }), rejection);
+  await t.throwsAsync(
+    cache.getOrLoad('k', () => new User(new Money())),
+    rejection,
+  );
 
-    t.is(await cache.get('k'), undefined);
-    t.deepEqual(await cache.getOrLoad('k', () => [new Point()]), [{ x: 1 }]);
-  },
-);
+  await t.throwsAsync(cache.set('k', [new Point()]), { code: rejection.code });
+  await t.throwsAsync(cache.set('k', new (class extends Uint8Array {})(1)), {
+    code: rejection.code,
+  });
+
+  t.is(await cache.get('k'), undefined);
+});

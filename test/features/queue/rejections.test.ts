@@ -174,6 +174,10 @@ test('any thrown value is converted to a job error with a useful name, message a
   revoke();
   const cases = [
     [new TypeError('fetch failed', { cause: refused }), { message: 'fetch failed: ECONNREFUSED' }],
+    [
+      new SuppressedError(new Error('closed'), refused, 'two'),
+      { name: 'SuppressedError', message: 'two: ECONNREFUSED; then closed' },
+    ],
     [new AggregateError([refused]), { name: 'AggregateError', message: 'ECONNREFUSED' }],
     [{ status: 429 }, { name: 'Error', message: '{ status: 429 }' }],
     [Object.assign(new Error('gRPC'), { code: 14 }), { code: '14' }],

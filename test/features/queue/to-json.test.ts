@@ -2,6 +2,7 @@
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { openStore } from '../../../src/index.js';
+import { outline } from '../../protocol/values.js';
 import { hangMs } from '../../support/hang.js';
 
 class User {
@@ -56,10 +57,17 @@ for (const codec of ['balsa', 'json', 'bytes']) {
 test('job data keeps its Buffers and other built-in types, even if it also contains a class instance', async (t) => {
   await using store = await open('balsa');
   const queue = openQueue(store, 'q');
-  const parts = [Buffer.from('hi'), Uint8Array.of(1), new Date(5), new Map([[1n, 2]])];
+  const parts = [
+    Buffer.from('hi'),
+    Uint8Array.of(1),
+    new Date(5),
+    new Map([[1n, 2]]),
+    new URL('x:y'),
+    new Temporal.Instant(1n),
+  ];
 
   const [plain, mixed] = await queue.addMany([parts, [...parts, new User()]]);
 
-  t.deepEqual((await queue.job(plain)).data, parts);
-  t.deepEqual((await queue.job(mixed)).data, [...parts, { id: 7 }]);
+  t.deepEqual(outline((await queue.job(plain)).data), outline(parts));
+  t.deepEqual(outline((await queue.job(mixed)).data), outline([...parts, { id: 7 }]));
 });

@@ -204,6 +204,8 @@ test('an ambiguous history is rejected with RAFT_INVALID_HISTORY and an explanat
     [[[{ op: 'unlock' }, {}]], /no 'value' field in its unlock event/],
     [[[{ op: 'count', key: 'x', range: {} }, { value: 0 }]], /invalid 'key' field \("x"\)/],
     [[1, 2].map((value) => set(value, { writeName: 'a' })), /^Line 3 .* as line 1, but different/],
+    [[set(new URL('x:1')), get(new URL('x:2'))], /a value of type URL/],
+    [[set(new Temporal.Instant(1n)), get(new Temporal.Instant(2n))], /type Temporal.Instant/],
     [[set(new Date(1)), get(new Date(2))], /a value of type Date/],
   ];
 

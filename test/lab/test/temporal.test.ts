@@ -3,6 +3,8 @@ import test from 'ava';
 import { openCache } from '../../../src/features/cache/index.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { FaultDurations } from '../../../src/lab/test/faults/fault-durations.js';
+import { compareReplies, replyOf } from '../../../src/lab/test/machines/compare.js';
+import { outline } from '../../protocol/values.js';
 import { byHand } from './programs.js';
 
 const instant = Temporal.Instant.from('2027-03-01T10:00:00.123456789Z');
@@ -30,24 +32,16 @@ test("Temporal.Now follows a client's skewed clock", async (t) => {
   }, once);
 });
 
-test('the default codec rejects every Temporal type, whose string can be stored instead', async (t) => {
-  const stateMachine = new URL('fixtures/sum-machine.js', import.meta.url);
-  await byHand(
-    async ({ cluster }) => {
-      for (const value of values) {
-        const error = { code: 'RAFT_VALUE_NOT_CLONEABLE', message: /value\.at .* a Temporal\./ };
-        await t.throwsAsync(cluster.set('key', { at: value }), error);
-        await t.throwsAsync(cluster.submit({ at: value }), error);
+test('the default codec stores every Temporal type in a simulation', async (t) => {
+  await byHand(async ({ cluster }) => {
+    const stored = [...values, Temporal.Now.instant()];
+    await cluster.set('key', stored);
 
-        await cluster.set('key', value.toString());
-        t.is(value.constructor.from(await cluster.get('key')).toString(), value.toString());
-      }
-    },
-    { ...once, stateMachine },
-  );
+    t.deepEqual(outline(await cluster.get('key')), outline(stored));
+  }, once);
 });
 
-test('the JSON codec, a cache and a queue store Temporal values as ISO 8601 strings', async (t) => {
+test('with the JSON codec, keys and jobs hold Temporal values as ISO 8601 strings, but a cache keeps them', async (t) => {
   const strings = values.map(String);
   await byHand(
     async ({ cluster }) => {
@@ -56,7 +50,7 @@ test('the JSON codec, a cache and a queue store Temporal values as ISO 8601 stri
 
       const cache = await openCache(cluster, 'cache', { bytesMax: 2 ** 20 });
       await cache.set('key', values);
-      t.deepEqual(await cache.get('key'), strings);
+      t.deepEqual(outline(await cache.get('key')), outline(values));
 
       const queue = await openQueue(cluster, 'queue');
       const { id } = await queue.add(values);
@@ -98,5 +92,13 @@ test('a Temporal value or its string counts as a deadline that a long pause can 
   for (const value of values) {
     const isExactTime = value === instant || value === zoned;
     t.deepEqual([value, String(value)].map(isDeadline), [isExactTime, isExactTime], String(value));
+  }
+});
+
+test('the results of two nodes count as different if they differ only in a Temporal value', (t) => {
+  for (const wrap of [(at) => at, (at) => ({ list: [at] }), (at) => new Map([[1, at]])]) {
+    const [one, other] = [1n, 2n].map((ns) => replyOf(() => wrap(new Temporal.Instant(ns))));
+
+    t.is(compareReplies(one, other), 'different');
   }
 });

@@ -5,8 +5,10 @@
  */
 import test from 'ava';
 import { codecs } from '../../../src/api/codec.js';
+import { draftOf } from '../../../src/lab/live/store/drafts.js';
+import { previewOf } from '../../../src/lab/live/store/value-text.js';
 import { parseTagged } from '../../../src/lab/values/tagged-values.js';
-import { codecOfBytes, jsonOfStored } from '../../../src/lab/values/value-json.js';
+import { codecOfBytes, jsonOfStored, jsonOfValue } from '../../../src/lab/values/value-json.js';
 
 for (const [kind, wrap] of Object.entries({
   arrays: (inner) => [inner],
@@ -32,4 +34,35 @@ test('jsonOfStored() prints stored JSON unrounded, and the values of other codec
   t.is(jsonOfStored(json, 'json'), '{"id":9007199254740993}');
   t.is(jsonOfStored(codecs.balsa.encode(10n), 'balsa'), '{"$balsa":"BigInt","value":"10"}');
   t.is(jsonOfStored(Buffer.from('1'), 'bytes'), '{"$balsa":"Uint8Array","value":"MQ=="}');
+});
+
+test('URLs and Temporal values are printed with tags that parse to the same value', (t) => {
+  const printed = [
+    ['URL', '"https://a.example/b"'],
+    ['Temporal.Instant', '"1970-01-01T00:00:00.000000001Z"'],
+    ['Temporal.ZonedDateTime', '"2026-10-25T02:30:00+01:00[Europe/Berlin]"'],
+    ['Temporal.PlainDate', '"2026-02-28[u-ca=hebrew]"'],
+    ['Temporal.PlainTime', '"09:30:00"'],
+    ['Temporal.PlainDateTime', '"2026-02-28T09:30:00"'],
+    ['Temporal.PlainYearMonth', '"2026-02"'],
+    ['Temporal.PlainMonthDay', '"02-29"'],
+    ['Temporal.Duration', '"PT1.5S"'],
+    ['Temporal.Duration', '{"milliseconds":1500}'],
+  ];
+
+  for (const [type, payload] of printed) {
+    const json = `{"$balsa":"${type}","value":${payload}}`;
+    const value = parseTagged(JSON.parse(json));
+    t.is(jsonOfStored(codecs.balsa.encode(value)), json);
+    t.like(draftOf(value, 'balsa'), { type, form: 'json' });
+    t.true(previewOf([value]).includes(String(value)), type);
+  }
+  const rounded = { $balsa: 'Temporal.PlainDate', value: '2026-02-28T09:30' };
+  t.throws(() => parseTagged(rounded), { code: 'RAFT_INVALID_OPTION' });
+});
+
+test('a SuppressedError is printed with both of its errors', (t) => {
+  const { value } = JSON.parse(jsonOfValue(new SuppressedError('closed', 'declined')));
+
+  t.like(value, { name: 'SuppressedError', error: 'closed', suppressed: 'declined' });
 });

@@ -140,8 +140,8 @@ test('a malformed notice is rejected, as is a handshake with an incompatible pro
   });
   t.notThrows(meet({ newestProtocol: 5 }));
   t.deepEqual(
-    [4, 5, 6].map((newestProtocol) => protocolFor({ protocol: 1, newestProtocol })),
-    [4, 5, 5],
+    [4, 5, 6, 7].map((newestProtocol) => protocolFor({ protocol: 1, newestProtocol })),
+    [4, 5, 6, 6],
   );
   t.deepEqual([{ protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [
     7,

@@ -46,6 +46,9 @@ A type that JSON cannot represent is printed as {"$balsa":TYPE,"value":VALUE}:
   BigInt        the digits, as a string
   Number        a string such as "NaN" or "Infinity"
   Date          the time as an ISO 8601 string
+  Temporal.*    the ISO 8601 string of a Temporal.Instant, Temporal.PlainDate and so on,
+                or the fields of a Temporal.Duration that no such string represents
+  URL           the URL, as a string
   Map           an array of [key, value] pairs
   Set           an array of the members
   RegExp        [source, flags]
@@ -55,7 +58,7 @@ A type that JSON cannot represent is printed as {"$balsa":TYPE,"value":VALUE}:
   Object        the [name, value] pairs of an object that has its own $balsa property
   Array         the [name, value] pairs of an array with holes or extra properties,
                 including its length
-  Error         an object with the name, message, stack and cause
+  Error         an object with the name, message, stack, nested errors and fields
   Cycle         for a circular reference, how many levels up its target is
   Repeated      null; replaces an object that was already printed, once such
                 repetitions have taken up 16 million characters

@@ -9,10 +9,10 @@ import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { bufferOf, unpooled } from '../../../protocol/bytes.js';
-import { customToJsonOf } from '../../../protocol/encoding/hidden-state.js';
+import { customToJsonOf } from '../../../protocol/encoding/supported.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { isWellFormed } from '../../../protocol/text.js';
-import { decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.js';
+import { checkBytes, decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.js';
 import { applyToJson } from '../../shared/to-json.js';
 
 /**
@@ -66,6 +66,7 @@ function packSimple(value: Value, valueBytesMax: number): Packed | undefined {
     if (isWellFormed(value)) return { kind: 's', payload: value, isLossless: true };
   } else if (isUint8Array(value) && !customToJsonOf(value)) {
     checkValueSize({ byteLength: value.length, valueBytesMax });
+    checkBytes(value);
     // Store an empty array as an empty string. Paired with empty bytes, the record's header would
     // take twice as much space in the codec.
     const payload = requireAttached(value).length === 0 ? '' : Buffer.from(value);

@@ -9,6 +9,8 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
 import { tryOrUndefined } from '../../../base/errors.js';
+import { typeNameOf } from '../../../protocol/encoding/kind.js';
+import { temporalNames } from '../../../protocol/encoding/temporal.js';
 import { decodeValue, type Value, valueToBytes } from '../../../protocol/value.js';
 import { valueText } from '../calls/call.js';
 
@@ -96,8 +98,22 @@ export function excerptsText(found: Buffer, expected: Buffer): string {
 }
 
 function compareValues(one: Value, other: Value): Likeness {
-  if (isDeepStrictEqual(one, other)) return 'equal';
+  if (isDeepStrictEqual(one, other) && isDeepStrictEqual(temporalsIn(one), temporalsIn(other)))
+    return 'equal';
   return tryOrUndefined(() => compareBytes(jsonOf(one), jsonOf(other))) ?? 'different';
+}
+
+/** Lists the `Temporal` values within a value. `isDeepStrictEqual` finds all of one type equal. */
+function temporalsIn(value: Value, found: string[] = [], seen = new Set<object>()): string[] {
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return found;
+  if (temporalNames.includes(typeNameOf(value))) found.push(String(value));
+  else if (seen.size < seen.add(value).size) {
+    const isCollection = types.isMap(value) || types.isSet(value);
+    const names = isCollection ? [] : Object.getOwnPropertyNames(value).sort();
+    const parts = isCollection ? [...value] : names.map((name) => Reflect.get(value, name));
+    for (const part of parts) temporalsIn(part, found, seen);
+  }
+  return found;
 }
 
 function compareBytes(one: Buffer, other: Buffer): Likeness {
