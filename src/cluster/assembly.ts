@@ -21,7 +21,7 @@ import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
 import { packError, RaftError } from '../base/errors.js';
 import { startsOf } from '../base/memory/member-table.js';
-import { checkCallbackOptions } from '../base/options/callback-options.js';
+import { checkOptions } from '../base/options/options.js';
 import { EventHub } from '../base/runtime/events.js';
 import { atExit } from '../base/runtime/exit.js';
 import { allSettled } from '../base/runtime/promises.js';
@@ -354,7 +354,9 @@ export class Assembly implements AsyncDisposable {
 
   /** Creates a port: the plain data with which any thread can open a client of this cluster. */
   openPort(given?: PortOptions): ClientPort {
-    const { memoryReads, resendMs } = checkCallbackOptions(portOptions, given);
+    // As the callback of `names.map`, the method receives a name.
+    const isName = typeof given === 'string' || typeof given === 'number';
+    const { memoryReads, resendMs } = checkOptions(portOptions, isName ? {} : (given ?? {}));
     this.assertOpen();
     const { table, failures, storeSize } = this.members;
     return {

@@ -23,7 +23,6 @@
 
 import { inspect } from 'node:util';
 import type { LeaseId, Store } from '../api/store.js';
-import type { PassedOn } from '../base/options/callback-options.js';
 import { callback, checkOption } from '../base/options/options.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.js';
 import { holdThread } from '../base/runtime/keep-alive.js';
@@ -174,8 +173,9 @@ export class Cluster
     return this.#client;
   }
 
-  /** @hidden Makes the method assignable to any callback type. No direct call matches `never`. */
-  port(this: never, ignored?: PassedOn): Promise<ClientPort>;
+  /** @hidden Makes the method assignable to the callback type of `names.map`. No direct call matches `never`. */
+  // biome-ignore lint/suspicious/noExplicitAny: A wrapper's arguments are inferred from all overloads.
+  port(this: never, ignored?: any): Promise<ClientPort>;
   /**
    * Resolves to the cluster's connection details, which another thread passes to `connect` to get a
    * client of this cluster.
@@ -183,8 +183,8 @@ export class Cluster
    * The result is a plain object, not a `MessagePort`. You can send it to any number of threads,
    * and it uses no resources until one of them connects.
    *
-   * You can use the method as a callback, as in `names.map(cluster.port, cluster)`. It ignores its
-   * argument unless the argument contains an option or a misspelled option.
+   * You can use the method as a callback, as in `names.map(cluster.port, cluster)`. It ignores
+   * a string or a number, and validates any other argument as its options.
    */
   port(options?: PortOptions): Promise<ClientPort>;
   async port(options?: PortOptions): Promise<ClientPort> {

@@ -99,10 +99,6 @@ const ports = `
   declare const cluster: Cluster;
   const port = cluster.port.bind(cluster);
   (await Promise.all(['mailer'].map(cluster.port, cluster))) satisfies ClientPort[];
-  (await Promise.all([{ name: 'mailer' }].map(port))) satisfies ClientPort[];
-  (await cluster.set('a', 1).then(port)) satisfies ClientPort;
-  cluster.on('leader-elected', port);
-  ([] as unknown[]).forEach(cluster.port, cluster);
   (() => cluster.port()) satisfies Cluster['port'];
   await port();
   await cluster.port.call(cluster);

@@ -53,7 +53,7 @@ export function suggestion(given: string, names: readonly string[]): string | un
  * Whether at most `edits` insertions, deletions, replacements or swaps of adjacent characters turn
  * one string into the other.
  */
-export function isWithinEdits(a: string, b: string, edits: number): boolean {
+function isWithinEdits(a: string, b: string, edits: number): boolean {
   if (Math.abs(a.length - b.length) > edits) return false;
   if (a === '' || b === '') return true;
   if (a[0] === b[0]) return isWithinEdits(a.slice(1), b.slice(1), edits);
