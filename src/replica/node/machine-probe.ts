@@ -51,16 +51,17 @@ export function ownFilesOf({ variables }: MachineInputs): string[] {
 /**
  * The code of the throwaway thread. It is text, so that bundlers and coverage tools leave it alone.
  *
- * Loaders such as tsx, and Node.js itself, also read files and variables. A read therefore counts
- * only if the nearest caller outside Node.js is one of the state machine's modules. Bun has no
- * module hooks, but lists ES modules in `require.cache` too.
+ * Every read counts that happens in the asynchronous context of the state machine's import, except
+ * while a loader such as tsx resolves, reads or compiles a module. The context leaves out what the
+ * timers of a preload read meanwhile. Bun has no module hooks, but lists ES modules in
+ * `require.cache` too. Its loader is native, so every read counts there.
  *
  * A module that needs the application's thread throws here, but only after all static imports have
  * been resolved. An error before that point leaves a list that depends on timing, which is useless.
  */
 const probeSource = `
-  const [fs, module, threads, { fileURLToPath, pathToFileURL }, { resolve }, { getCallSites }] =
-    ['fs', 'module', 'worker_threads', 'url', 'path', 'util'].map((name) => process.getBuiltinModule('node:' + name));
+  const [fs, module, threads, { fileURLToPath, pathToFileURL }, { resolve }, { AsyncLocalStorage }] =
+    ['fs', 'module', 'worker_threads', 'url', 'path', 'async_hooks'].map((name) => process.getBuiltinModule('node:' + name));
   const loader = module.createRequire(process.execPath);
   const { cache } = loader;
   const preloaded = new Set(Object.keys(cache));
@@ -85,11 +86,24 @@ const probeSource = `
     },
   });
 
+  // A CommonJS loader runs inside load(), and calls _compile() to run the module's own code.
+  const { load, _compile } = module.prototype ?? {};
+  if (module.registerHooks) Object.assign(module.prototype, {
+    load(...given) { return inLoader(() => load.apply(this, given)); },
+    _compile(...given) {
+      const outer = loaderDepth;
+      loaderDepth = 0;
+      try { return _compile.apply(this, given); } finally { loaderDepth = outer; }
+    },
+  });
+  // Node.js would read the source maps in _compile().
+  process.setSourceMapsEnabled?.(false);
+
+  const context = new AsyncLocalStorage();
+  const observed = (call) => context.run(true, call);
   const note = (kind, name) => {
-    if (loaderDepth > 0 || typeof name !== 'string') return;
-    const callers = getCallSites(10, { sourceMap: false }).map((site) => site.scriptName);
-    const isOutside = (file) => file && file !== callers[0] && !/^node:(?!internal.modules)/.test(file);
-    reads.push([kind, name, nameOf(callers.find(isOutside))]);
+    const isOfMachine = loaderDepth === 0 && (context.getStore() || !module.registerHooks);
+    if (isOfMachine && typeof name === 'string') reads.push([kind, name]);
   };
   const watch = (kind, object) => new Proxy(object, {
     get: (target, name) => (note(kind, name), target[name]),
@@ -143,8 +157,8 @@ const probeSource = `
 
   const uncaught = new Promise((_, reject) => process.on('uncaughtException', reject));
   try {
-    const exported = await Promise.race([import(url), uncaught]);
-    const made = (exported.createStateMachine ?? exported.default?.createStateMachine)();
+    const exported = await Promise.race([observed(() => import(url)), uncaught]);
+    const made = observed(exported.createStateMachine ?? exported.default?.createStateMachine);
     made?.catch?.(() => {});
   } catch (error) {
     const isUnlinked = /^ERR_(MODULE_NOT_|PACKAGE_|UNKNOWN_FILE_|UNSUPPORTED_)/.test(error?.code);
@@ -161,9 +175,9 @@ const probeSource = `
   for (const path of module.registerHooks ? modules : []) {
     for (const child of cache[path]?.children ?? []) if (!module.isBuiltin(child.id)) modules.add(child.filename);
     if (loaded.has(path) || path in cache || path.startsWith('data:')) continue;
-    await import(pathToFileURL(path) + '?probe').catch(() => {});
+    await observed(() => import(pathToFileURL(path) + '?probe')).catch(() => {});
   }
-  const own = reads.filter(([, , caller]) => modules.has(caller));
+  const own = reads.filter(([kind, path]) => kind !== 'file' || !modules.has(path));
   const isVariable = ([kind, path]) => kind !== 'file' || changed.has(path);
   const files = own.filter((read) => !isVariable(read) && isRegular(read[1])).map(([, path]) => path);
   const variables = own.filter(isVariable).map(([kind, name]) => kind + ':' + name);
