@@ -63,6 +63,7 @@ const storedChecksums = {
   '93bf763-replayed': '792d87ca0a0efc34',
   'd097711-closed': 'd7d64bbe2ba87ad5',
   'd097711-machine-killed': '51a3a9cae1f1422b',
+  'd097711-results-killed': 'fd58d8007e7bbb14',
   'f4595cf-buffers': '86554a1e51ace938',
   'f4595cf-closed': '3b14314e3d3f54e4',
   'f4595cf-imported': 'cdb0687d380cbe5a',
