@@ -12,6 +12,7 @@
  */
 
 export { deletion } from './api/basic-store.js';
+export { outside } from './api/call-context.js';
 export type { CodecName } from './api/codec.js';
 export { onceRange } from './api/once-records.js';
 export type {
@@ -56,6 +57,7 @@ export type {
   Store,
   StoreEntry,
   StoreInfo,
+  StoreOrTransaction,
   SubmitResult,
   Transaction,
   TransactionCode,

@@ -6,18 +6,15 @@
 import type { Clock } from '../base/time/clock.js';
 import { type EngineLimits, engineLimits } from './engine-limits.js';
 import { type MethodOptions, type MethodSettings, methodOptions } from './method-options.js';
-import { NestedLocks } from './nested-locks.js';
-import { OutsideCalls } from './outside-calls.js';
 import type { ReadBudget } from './read-budget.js';
 import type { StoreInfo } from './store.js';
-import { newInfo } from './store-info.js';
+import { newInfo, type StoreIdentity } from './store-info.js';
 import { Contention } from './transactions/contention.js';
 import { KeyLocks } from './transactions/key-locks.js';
-import { WorkDelays } from './transactions/pending-calls.js';
 import type { WriteLimits } from './write-limits.js';
 
 /** The settings and capabilities that an engine passes to `StoreMethods`. */
-export interface EngineOptions extends MethodSettings, WriteLimits {
+export interface EngineOptions extends MethodSettings, WriteLimits, StoreIdentity {
   readonly clock: Clock;
   /** The clock for timeouts, which stops while the process is frozen. Default: `clock`. */
   readonly limitClock?: Clock;
@@ -28,11 +25,6 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly hasEmptyKey?: boolean;
   /** The store's `retry` option. Default false. */
   readonly retry?: boolean;
-  /**
-   * Identifies the store among those that this thread uses. By default, each client is treated as a
-   * different store.
-   */
-  readonly storeId?: string | undefined;
   /** Default: `engineLimits`. */
   readonly bounds?: EngineLimits;
 }
@@ -45,35 +37,16 @@ export interface Common extends EngineOptions {
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
   readonly contention: Contention;
-  readonly workDelays: WorkDelays;
-  readonly outside: OutsideCalls;
-  readonly nestedLocks: NestedLocks;
 }
 
-/** `knownRevision` returns a revision that the store has reached, without sending a request. */
-export function commonOf(engine: EngineOptions, knownRevision: () => number): Common {
-  // etcd is the only engine without sessions.
-  const info = newInfo(engine.hasSessions ? 'balsa' : 'etcd', engine);
-  const keyLocks = new KeyLocks(engine.clock);
-  const limitClock = engine.limitClock ?? engine.clock;
-  const { clock } = engine;
-  const isRemote = info.engine === 'etcd';
-  const outside = new OutsideCalls({
-    client: info.client,
-    clock,
-    keyLocks,
-    isRemote,
-    knownRevision,
-  });
+export function commonOf(engine: EngineOptions): Common {
   return {
     ...engine,
-    info,
+    // etcd is the only engine without sessions.
+    info: newInfo(engine.hasSessions ? 'balsa' : 'etcd', engine),
     bounds: engine.bounds ?? engineLimits,
     options: methodOptions(engine),
-    keyLocks,
+    keyLocks: new KeyLocks(engine.clock),
     contention: new Contention(engine.clock, engine.bounds),
-    workDelays: new WorkDelays(),
-    outside,
-    nestedLocks: new NestedLocks(engine.storeId, limitClock, outside),
   };
 }

@@ -5,13 +5,14 @@
  */
 import { isMap } from 'node:util/types';
 import { isRaftError } from '../base/errors.js';
-import { checkOption, describe, isList, optionError } from '../base/options/options.js';
+import { anyList, checkOption, describe, isList, optionError } from '../base/options/options.js';
 import { type KeyOptions, keyBytes, keyText } from './key-range.js';
 import type { Value } from './store.js';
 import { tooLarge, type WriteLimits } from './write-limits.js';
 
 type Limits = KeyOptions & WriteLimits;
 
+const listOfKeys = anyList<unknown>('string keys');
 const pairs = '[key, value] pairs';
 /** A lower limit on the overhead per entry, in bytes, on any engine. */
 const entryBytesMin = 8;
@@ -21,6 +22,15 @@ export function lastValues(entries: unknown, limits: Limits): ReadonlyMap<string
   const accept = (): Map<string, Value> | undefined =>
     isList(entries) ? collect(entries, limits) : undefined;
   return checkOption({ expected: `a list of ${pairs}`, accept }, 'entries', entries);
+}
+
+/** Returns the distinct keys of a `deleteMany`. */
+export function stringKeys(keys: unknown): string[] {
+  return Array.from(new Set(checkOption(listOfKeys, 'keys', keys)), (key) => {
+    if (typeof key === 'string') return key;
+    const message = `deleteMany() accepts only string keys, but one of the keys is ${describe(key)}.`;
+    throw optionError('a key of deleteMany', message);
+  });
 }
 
 function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value> {

@@ -7,12 +7,39 @@ import { LateWrites, lateWritesKey } from './late-writes.js';
 import type { StoreInfo } from './store.js';
 import type { WriteLimits } from './write-limits.js';
 
+export interface StoreIdentity {
+  /** Identifies the store among those that this thread uses. Default: each client has its own. */
+  readonly storeId?: () => string | undefined;
+}
+
+/** The hidden property of `store.info().client` that identifies the client's store. */
+const storeIdKey = Symbol.for('balsa.store-id');
+
 /** Creates the `info` of a new client, including the unique `client` object that identifies it. */
-export function newInfo(engine: StoreInfo['engine'], limits: WriteLimits): StoreInfo {
-  const { valueBytesMax, writeBytesMax, operationsMax } = limits;
-  const codec = codecNames.find((name) => codecs[name] === limits.codec) as CodecName;
-  const client = Object.freeze(
-    Object.defineProperty({}, lateWritesKey, { value: new LateWrites() }),
+export function newInfo(
+  engine: StoreInfo['engine'],
+  options: WriteLimits & StoreIdentity,
+): StoreInfo {
+  const { valueBytesMax, writeBytesMax, operationsMax, storeId } = options;
+  const codec = codecNames.find((name) => codecs[name] === options.codec) as CodecName;
+  const client: object = Object.freeze(
+    Object.defineProperties(
+      {},
+      {
+        [lateWritesKey]: { value: new LateWrites() },
+        [storeIdKey]: { get: () => storeId?.() ?? client },
+      },
+    ),
   );
   return Object.freeze({ engine, codec, valueBytesMax, writeBytesMax, operationsMax, client });
+}
+
+/**
+ * Whether `other` is a client of the same store as `client`. A wrapper that hides `info` could be
+ * any store, so it counts as the same.
+ */
+export function isSameStore(client: object, other: object | undefined): boolean {
+  if (client === other) return true;
+  const [id, otherId] = [client, other].map((one) => Object(one)[storeIdKey]);
+  return id === undefined || otherId === undefined || id === otherId;
 }

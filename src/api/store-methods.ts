@@ -17,6 +17,7 @@ import { storeClasses } from '../base/runtime/simulated.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
 import { AtomicWrite } from './atomic.js';
+import { locksOn, refuseInTransaction } from './call-context.js';
 import {
   type CheckedCall,
   type CheckedLease,
@@ -28,7 +29,7 @@ import { type Common, commonOf, type EngineOptions } from './client-state.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 import { byPage, type PagedEntries, withoutValues } from './optional-access.js';
-import { type Hold, oneEntry, pagesOf, type ReadPage } from './pages.js';
+import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type * as api from './store.js';
 import type {
   BalsaAtomic,
@@ -45,7 +46,7 @@ import { deferError, orRejected } from './store-errors.js';
 import { Deadlines } from './transactions/deadlines.js';
 import type { Observation } from './transactions/key-locks.js';
 import { runTransaction, type TransactionEngine } from './transactions/transaction.js';
-import { withLock } from './with-lock.js';
+import { refuseHeld, withLock } from './with-lock.js';
 import type { CalledWrite } from './writes/called-write.js';
 import { KeyWrites } from './writes/key-writes.js';
 import type { Outcome } from './writes/write.js';
@@ -76,7 +77,7 @@ export abstract class StoreMethods implements Store {
    * existing one.
    */
   constructor(origin: EngineOptions | StoreMethods) {
-    this.common = 'common' in origin ? origin.common : commonOf(origin, () => this.knownRevision());
+    this.common = 'common' in origin ? origin.common : commonOf(origin);
     storeClasses().add(new.target.prototype);
     this.#keyWrites = new KeyWrites({ ...this.common, write: (write) => this.write(write) });
     this.#engine = {
@@ -110,9 +111,6 @@ export abstract class StoreMethods implements Store {
    */
   protected abstract write(write: CalledWrite): Promise<Outcome>;
 
-  /** Returns a revision that the store has reached, without sending a request. */
-  protected abstract knownRevision(): number;
-
   protected abstract openLease(call: CheckedLease): Promise<api.Lease>;
 
   /**
@@ -141,20 +139,25 @@ export abstract class StoreMethods implements Store {
     return undefined;
   }
 
+  /** Refuses a call inside a transaction. `KeyWrites` does the same for the writes. */
+  protected checkContext(call: string, advice?: string): void {
+    refuseInTransaction(this.common.info.client, call, advice);
+  }
+
   async entry<T = Value>(
     key: Key,
     options?: api.ReadOptions,
   ): Promise<api.StoreEntry<T> | undefined> {
     const call = checkOption(this.common.options.read, '', options);
     const span = spanOfKey(keyBytes(key, this.common));
-    this.common.outside.readKey(key, options);
+    this.checkContext('store.entry');
     const { entries } = await this.readPage(oneEntry(span, call.revision), call);
     return entries[0] as api.StoreEntry<T> | undefined;
   }
 
   async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
     const call = checkOption(this.common.options.read, '', options);
-    this.common.outside.readKey(key, options);
+    this.checkContext('store.has');
     return await this.exists(key, call);
   }
 
@@ -167,7 +170,7 @@ export abstract class StoreMethods implements Store {
   async ttl(key: Key, options?: Omit<api.ReadOptions, 'revision'>): Promise<number | undefined> {
     const call = checkOption(this.common.options.present, '', options);
     const own = keyBytes(key, this.common);
-    this.common.outside.readKey(key);
+    this.checkContext('store.ttl');
     const left = remainderOf(call, this.common.clock);
     for (let entry = await this.#entryWithoutValue(own, call); entry !== undefined;) {
       const { leaseId } = entry;
@@ -188,7 +191,7 @@ export abstract class StoreMethods implements Store {
     const call = checkOption(this.common.options.read, '', options);
     const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     const spans = list.map((key) => spanOfKey(keyBytes(key, this.common)));
-    this.common.outside.readKeys(list, options);
+    this.checkContext('store.getMany');
     const read = (left: CheckedRead): Promise<unknown[]> => this.#valuesAt(spans, left);
     const values = call.revision === 0 ? this.#retryOn('RAFT_COMPACTED', call, read) : read(call);
     return (await values) as (T | undefined)[];
@@ -212,11 +215,11 @@ export abstract class StoreMethods implements Store {
   }
 
   async count(range?: api.ReadRange, options?: api.RangeOptions): Promise<number> {
-    const { span, call } = this.#rangeRead(range, options);
+    const { span, call } = this.#rangeRead('count', range, options);
     const { start, end } = span;
     const { revision } = call;
     const query = { start, end, limit: 1, isReverse: false, revision, what: 'count' } as const;
-    return Math.min(call.limit, (await this.#readRange(query, call, revision)).count);
+    return Math.min(call.limit, (await this.#engine.readPage(query, call)).count);
   }
 
   set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
@@ -277,23 +280,22 @@ export abstract class StoreMethods implements Store {
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
     const call = checkOption(this.common.options.lease, '', options);
+    this.checkContext('store.lease');
     return await this.#acquire(call, options?.timeoutMs, (left) => this.openLease(left));
   }
 
   async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
     const givenMs = options?.timeoutMs;
-    return await this.common.nestedLocks.acquire(name, () =>
-      this.#acquire(call, givenMs, (left) => this.takeLock(name, left, givenMs !== undefined)),
-    );
+    this.checkContext('store.lock');
+    refuseHeld(locksOn(this.common.info.client), name);
+    const hasLimit = givenMs !== undefined;
+    return await this.#acquire(call, givenMs, (left) => this.takeLock(name, left, hasLimit));
   }
 
   withLock<T>(name: string, code: LockedCode<T>, options?: api.LeaseOptions): Promise<T> {
-    const nested = this.common.nestedLocks;
-    return withLock(
-      { store: this, clock: this.#limitClock, nested, locks: [] },
-      { name, code, options },
-    );
+    const owner = { store: this, client: this.common.info.client, clock: this.#limitClock };
+    return withLock({ ...owner, held: [] }, { name, code, options });
   }
 
   info(): StoreInfo {
@@ -398,19 +400,12 @@ export abstract class StoreMethods implements Store {
     options: api.RangeOptions | undefined,
     what: 'entries' | 'keys',
   ): AsyncGenerator<Page> {
-    const { span, call } = this.#rangeRead(range, options);
-    const readPage: ReadPage = (query, left) => this.#readRange(query, left, call.revision);
-    return pagesOf({ readPage, bounds: this.common.bounds }, span, call, what, this.#engine);
+    const { span, call } = this.#rangeRead(what, range, options);
+    return pagesOf(this.#engine, span, call, what, this.#engine);
   }
 
-  /** Reads a page for the application, which asked for `revision` (0 for the latest). */
-  async #readRange(query: PageQuery, call: ReadCall, revision: number): Promise<Page> {
-    const page = await this.readPage(query, call);
-    if (revision === 0) this.common.outside.readPage(query, page);
-    return page;
-  }
-
-  #rangeRead(range: api.ReadRange = {}, options?: api.RangeOptions) {
+  #rangeRead(method: string, range: api.ReadRange = {}, options?: api.RangeOptions) {
+    this.checkContext(`store.${method}`);
     const { limit, reverse, revision, ...ends } = fieldsOfRange(range);
     const known = this.common.options.range;
     let call = checkOption(known, '', options);

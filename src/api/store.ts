@@ -27,6 +27,7 @@ import type {
   BasicTransaction,
   CommitOptions,
   DeleteResult,
+  ExpiryOptions,
   IncrementOptions,
   Key,
   KeyRange,
@@ -102,6 +103,39 @@ export type TransactionRange = KeyRange & TransactionRangeOptions;
  * The methods can be destructured: `store.transaction(async ({ get, set }) => …)`.
  */
 export interface Transaction<V = Value> extends BasicTransaction<V> {
+  /** Resolves to whether a key exists within the transaction, without decoding its value. */
+  has(key: Key): Promise<boolean>;
+
+  /**
+   * Reads a key's value and metadata within the transaction. If the transaction has written the
+   * key, its `revision` is 0.
+   */
+  entry<T = V>(key: Key): Promise<StoreEntry<T> | undefined>;
+
+  /** Sets several keys when the transaction commits. If a key is listed twice, its last value wins. */
+  setMany(entries: Iterable<readonly [key: Key, value: V]>, options?: ExpiryOptions): void;
+
+  /**
+   * Deletes a key, or all keys in a range, when the transaction commits. The range is not read, so
+   * it may have any number of keys, and causes no conflict.
+   */
+  delete(target: Key | KeyRange): void;
+
+  /** Deletes several keys when the transaction commits. The keys must be strings. */
+  deleteMany(keys: Iterable<string>): void;
+
+  /**
+   * Makes a key expire `ttlMs` milliseconds after the commit, and resolves to whether the key exists.
+   * This reads the key, so you must await it.
+   */
+  expire(key: Key, ttlMs: number): Promise<boolean>;
+
+  /**
+   * Removes a key's TTL or lease when the transaction commits, and resolves to whether it has one.
+   * This reads the key, so you must await it.
+   */
+  persist(key: Key): Promise<boolean>;
+
   /**
    * Iterates over the entries of a range within the transaction, in key order. The transaction is
    * retried if another write adds, changes or deletes a key in the part of the range that was read.
@@ -149,6 +183,39 @@ export interface Transaction<V = Value> extends BasicTransaction<V> {
 
   /** Returns the backend, codec and limits of the store that runs the transaction. */
   info?(): StoreInfo;
+}
+
+/** What a write of `StoreOrTransaction` returns: a promise from a store, and nothing from `tx`. */
+// biome-ignore lint/suspicious/noConfusingVoidType: the writes of `Transaction` return `void`.
+type WriteCompletion = Promise<unknown> | void;
+
+/**
+ * The methods that a `Store` and a `Transaction` have in common. Code that takes this type works
+ * both inside and outside a transaction. It must await each write, and cannot use its result.
+ *
+ * @example
+ * const save = async (db: StoreOrTransaction, user: User) => await db.set(`user/${user.id}`, user);
+ * await save(store, ann);
+ * await store.transaction((tx) => save(tx, bob));
+ */
+export interface StoreOrTransaction<V = Value>
+  extends Pick<
+    Transaction<V>,
+    'get' | 'getMany' | 'has' | 'entry' | 'entries' | 'keys' | 'count' | 'expire' | 'persist'
+  > {
+  /** Sets a key to a value. */
+  set(key: Key, value: V, options?: ExpiryOptions): WriteCompletion;
+  /** Sets several keys atomically. */
+  setMany(
+    entries: Iterable<readonly [key: Key, value: V]>,
+    options?: ExpiryOptions,
+  ): WriteCompletion;
+  /** Deletes a key, or all keys in a range. */
+  delete(target: Key | KeyRange): WriteCompletion;
+  /** Deletes several keys atomically. */
+  deleteMany(keys: Iterable<string>): WriteCompletion;
+  /** Adds `by` (default 1) to the number at a key. */
+  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): WriteCompletion;
 }
 
 // TypeScript compares a method type inside an intersection bivariantly, even when it is used as a
@@ -315,8 +382,9 @@ export interface Store<V = Value> extends BasicStore<V> {
    * counters. The writes are committed atomically. If anything that the function read has changed
    * in the meantime, the function runs again, so it should have no other side effects. If it
    * throws, nothing is written. Rejects with `RAFT_TIMEOUT` if the transaction does not succeed in
-   * time, and with `RAFT_INVALID_OPTION` if it is nested inside another transaction on this store.
-   * A write that the function awaits on the store, instead of using `tx`, rejects with that code.
+   * time, and with `RAFT_INVALID_OPTION` if the function returns while a read on `tx` is pending.
+   * While the function runs, any other call that it makes on this store rejects with that code too,
+   * unless it is wrapped in `outside`.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -347,14 +415,14 @@ export interface Store<V = Value> extends BasicStore<V> {
    * `code` receives a store, `locked`, whose writes succeed only while the lock is held. If the
    * holder loses the lock, for example because it was paused, those writes reject with
    * `RAFT_LEASE_ENDED`, even if the holder has not noticed the loss yet. So do the writes that
-   * `code` awaits on the store itself, unless they have their own `lock` option, such as
+   * `code` makes on the store itself, unless they have their own `lock` option, such as
    * `lock: []`.
    *
    * `timeoutMs` does not limit how long `code` runs. Writes that `code` has started through
    * `locked` finish before the lock is released.
    *
    * To hold a second lock, call `locked.withLock`. Writes in the inner callback then require both
-   * locks. Locks are not reentrant, so a call for the same lock that `code` awaits rejects with
+   * locks. Locks are not reentrant, so a call for the same lock inside `code` rejects with
    * `RAFT_INVALID_OPTION`.
    *
    * @example

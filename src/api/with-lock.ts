@@ -1,18 +1,20 @@
 /**
  * Implements `store.withLock`: acquires a lock, runs a callback, and releases the lock.
  *
- * The callback receives a `LockedStore`, a wrapper that adds the lock to the `lock` option of every
- * write. The store therefore rejects those writes once the lock is lost. The lock is released only
- * after the wrapper's pending writes have settled.
+ * The callback's writes carry the lock in their `lock` option, so the store rejects them once the
+ * lock is lost. For a write on the store, the call context adds it (`call-context.ts`). The callback
+ * also receives a `LockedStore`, which adds it in any context. The lock is released only after those
+ * writes have settled.
  */
 import { tryOrUndefined } from '../base/errors.js';
-import { callback, checkOption, copyOptions } from '../base/options/options.js';
+import { callback, checkOption, copyOptions, optionError } from '../base/options/options.js';
+import { currentScope, Scope } from '../base/runtime/scope.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
+import { type HeldLock, locksOn, refuseInTransaction, whileHeld } from './call-context.js';
 import { writeOptionNames } from './method-options.js';
 import { type MethodName, methodsWhere, methodTable } from './method-table.js';
-import { type NestedLocks, notReentrant } from './nested-locks.js';
 import type { LeaseOptions, Lock, LockedCode, LockedStore, Store, WriteOptions } from './store.js';
 
 type Method = (...args: unknown[]) => unknown;
@@ -20,22 +22,24 @@ type Method = (...args: unknown[]) => unknown;
 const reads = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'read');
 const writes = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'write');
 
-/** The context of a `withLock` call. */
-interface Scope {
+/** The store on which `withLock` is called. */
+interface Owner {
   readonly store: Store;
+  readonly client: object;
   /** The clock for timeouts. */
   readonly clock: Clock;
-  readonly nested: NestedLocks;
-  /** The locks held by enclosing `withLock` calls. */
-  readonly locks: readonly Lock[];
+  /** For a `LockedStore`, its locks. */
+  readonly held: readonly HeldLock[];
 }
 
 export async function withLock<T>(
-  { store, clock, nested, locks: outer }: Scope,
+  owner: Owner,
   { name, code, options }: { name: string; code: LockedCode<T>; options: LeaseOptions | undefined },
 ): Promise<T> {
   checkOption(callback, 'code', code);
-  if (outer.some((lock) => lock.name === name)) throw notReentrant(name);
+  const { store, client, clock, held: outer } = owner;
+  refuseInTransaction(client, 'store.withLock', 'Run the transaction inside withLock()');
+  refuseHeld(outer, name);
   const beganMs = clock.nowMs();
   const locking = store.lock(name, options);
   // Copy these now, because the caller may modify `options` during the wait. If reading them
@@ -43,8 +47,9 @@ export async function withLock<T>(
   const limits = tryOrUndefined(() => ({ timeoutMs: options?.timeoutMs, signal: options?.signal }));
   const lock = await locking;
   let endMs = beganMs + (limits?.timeoutMs ?? Infinity);
-  const pendingWrites = new Set<Promise<unknown>>();
-  const others = [...outer, limits].map((one) => one?.signal);
+  const held: HeldLock = { kind: 'lock', client, lock, writes: new Set() };
+  const scope = new Scope(held, currentScope());
+  const others = [...outer.map((one) => one.lock.signal), limits?.signal];
   // Creating a signal costs more than acquiring the lock, so combine signals only if necessary.
   const end = others.some((signal) => signal !== undefined)
     ? new CallDeadline({
@@ -55,53 +60,56 @@ export async function withLock<T>(
       })
     : undefined;
   const release = async (): Promise<void> => {
-    if (pendingWrites.size > 0) await Promise.allSettled(pendingWrites);
+    if (held.writes.size > 0) await Promise.allSettled(held.writes);
     // Ignore a failure: the work is done, and the lock is released as soon as the store is
     // reachable.
     await lock.release().catch(() => undefined);
     end?.[Symbol.dispose]();
   };
   try {
-    const locked = lockedStoreOf({ store, clock, nested, locks: [...outer, lock] }, pendingWrites);
-    return await nested.hold(lock, () => code(locked, (end ?? lock).signal));
+    const locked = lockedStoreOf({ ...owner, held: [...outer, held] });
+    return await scope.run((signal) => code(locked, signal), (end ?? lock).signal);
   } catch (error) {
     // Leave no time for the release beyond the grace period of `cleanUp`, so that the error is
     // reported promptly.
     endMs = beganMs;
     throw error;
   } finally {
+    scope.end();
     await cleanUp(release(), { clock, signal: limits?.signal, timeoutMs: endMs - clock.nowMs() });
   }
 }
 
-/**
- * Builds the store that the callback receives. Its writes are kept in `pendingWrites` until they
- * settle.
- */
-function lockedStoreOf(scope: Scope, pendingWrites: Set<Promise<unknown>>): LockedStore {
-  const { store, locks } = scope;
+/** Throws if the lock is among those that the caller holds, because it would wait for itself. */
+export function refuseHeld(held: readonly HeldLock[], name: string): void {
+  if (!held.some(({ lock }) => lock.name === name)) return;
+  throw optionError(
+    'name',
+    `The lock '${name}' is already held by an enclosing withLock() call. Locks are not ` +
+      'reentrant, so acquire it only in the outer call. For background work that should get the ' +
+      'lock afterwards, write outside(() => store.withLock(…)), and do not await it.',
+  );
+}
+
+/** Builds the store that the callback receives. */
+function lockedStoreOf(owner: Owner): LockedStore {
+  const { store, client } = owner;
   /** Calls `write` with the held locks added to its options. */
   const fenced = async (
     write: (options: WriteOptions) => unknown,
     given: unknown,
   ): Promise<unknown> => {
     const options = copyOptions<WriteOptions>(given ?? {}, writeOptionNames);
-    const lock = ['lock' in options ? options.lock : [], locks].flat() as Lock[];
-    const result = write({ ...options, lock }) as Promise<unknown>;
-    pendingWrites.add(result);
-    // `result.finally()` would cut the async stack trace short under zone.js (`nesting.ts`).
-    try {
-      return await result;
-    } finally {
-      pendingWrites.delete(result);
-    }
+    const held = [...new Set([...locksOn(client), ...owner.held])];
+    const lock = ['lock' in options ? options.lock : [], held.map((one) => one.lock)].flat();
+    return await whileHeld(held, write({ ...options, lock: lock as Lock[] }) as Promise<unknown>);
   };
   const call = (name: MethodName, args: unknown[]): unknown =>
     (store[name] as Method).apply(store, args);
   const locked: Record<string, unknown> = {
-    token: locks.at(-1)?.token,
+    token: owner.held.at(-1)?.lock.token,
     withLock: (name: string, code: LockedCode<unknown>, options?: LeaseOptions) =>
-      withLock(scope, { name, code, options }),
+      withLock(owner, { name, code, options }),
     atomic: () => {
       const write = store.atomic();
       const commit = write.commit.bind(write);

@@ -25,6 +25,7 @@
  */
 
 import { inspect } from 'node:util';
+import { mayAffect } from '../api/call-context.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import { watchedSpanOf } from '../api/key-range.js';
@@ -116,7 +117,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#machines = new MachineClients({
       client: this,
       core,
-      outside: this.common.outside,
+      context: this.common.info.client,
       methodOptions: this.common.options,
       batchOptions: this.#batchOptions,
       wallClock: this.#wallClock,
@@ -155,7 +156,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined> {
     const { memory, reads } = this.#core;
     try {
-      this.common.outside.readKey(key, options);
+      this.checkContext('store.get');
       if (options === undefined && !memory.mustWait()) {
         if (this.isClosed) throw stopped('rejected');
         const value = memory.value(key);
@@ -178,7 +179,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   peek<T = Value>(key: Key): T | undefined {
     if (this.isClosed) throw stopped('rejected');
-    this.common.outside.readKey(key);
+    this.checkContext('store.peek', 'Use tx.get()');
     const value = this.#core.memory.value(key);
     if (value !== unreadable) return value as T | undefined;
     throw tryGet(this.#core.memory.unreadableReason);
@@ -192,7 +193,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const call = checkOption(this.common.options.read, '', options);
       const { memory } = this.#core;
       const own = this.#encoder.key(key);
-      this.common.outside.readKey(key, options);
+      this.checkContext('store.entry');
       const ask = (): Promise<unknown> => this.#messages.entry(own, call);
       const readMemory = (past: number): unknown => memory.entry(own, past);
       const entry = this.#mayReadMemory(call) ? memory.read(call, readMemory, ask) : ask();
@@ -206,7 +207,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const call = checkOption(this.common.options.read, '', options);
     const { memory } = this.#core;
     const own = this.#encoder.key(key);
-    this.common.outside.readKey(key, options);
+    this.checkContext('store.has');
     const ask = (): Promise<boolean> => this.exists(own, call);
     return await (this.#mayReadMemory(call)
       ? memory.read(call, (past) => memory.has(own, past), ask)
@@ -220,8 +221,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
     try {
       const call = checkOption(this.common.options.read, '', options);
       const list = checkOption(listOfKeys, 'keys', keys);
+      this.checkContext('store.getMany');
       if (list.length === 0) return this.#core.memory.noValues();
-      this.common.outside.readKeys(list, options);
       const mayReadMemory = !this.isClosed && !this.#messages.isNeededFor(call);
       // Binary keys are copied, because the read may be postponed and the caller could modify them
       // meanwhile.
@@ -242,6 +243,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Watch<T> {
     const changes = new WatchIterator((iterator) => {
       const { since, node, signal } = checkOption(this.common.options.watch, '', options);
+      this.checkContext('store.watch');
       const span = watchedSpanOf(target, this.common);
       const signals = signal ? [this.closing.signal, signal] : [this.closing.signal];
       const { pin } = this.#core.routes.to(node);
@@ -253,15 +255,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   async readIndex(options?: api.ReadOptions): Promise<number> {
     const call = checkOption(this.common.options.read, '', options);
+    this.checkContext('store.readIndex');
     return (await this.#messages.now(call)).index;
   }
 
   protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {
     return this.#messages.readPage(query, call);
-  }
-
-  protected override knownRevision(): number {
-    return this.#core.watches.newestRevision;
   }
 
   protected override observe(key: Key, past: number, call: CheckedCall): Observation | undefined {
@@ -284,13 +283,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /**
    * Sets a key. This is the only write with a fast path: without options, it is encoded directly
-   * into its batch, unless `OutsideCalls` may have to delay, fence or reject it.
+   * into its batch, unless the call context may have to fence or refuse it.
    */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
     const { writes } = this.#core;
-    const { outside } = this.common;
-    const isFree = outside.isIdle || !outside.mayHold(key);
-    if (options !== undefined || !isFree) return super.set(key, value, options);
+    if (options !== undefined || mayAffect(this.common.info.client))
+      return super.set(key, value, options);
     try {
       checkValue(value);
       const own = this.#encoder.value(value);
@@ -307,6 +305,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
+    this.checkContext('store.compact');
     const oldest = checkOption(compactable, 'revision', revision);
     const batch = this.#batchOptions.of(call, false);
     const { writes } = this.#core;
@@ -338,6 +337,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
     const call = checkOption(this.common.options.call, '', options);
+    this.checkContext('store.locks');
     const { reads, requests } = this.#core;
     return await listLocks(
       reads,
@@ -356,6 +356,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
     const call = checkOption(this.common.options.breakLock, '', options);
+    this.checkContext('store.breakLock');
     const response = await this.#core.writes.add<DecodedResponse>(
       this.#batchOptions.of(call, false),
       op.breakLock,

@@ -4,7 +4,7 @@
  * store. These calls travel in the same batches as ordinary writes and reads.
  */
 
-import type { WriteGate } from '../api/activity.js';
+import { refuseInTransaction } from '../api/call-context.js';
 import { isOnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
@@ -26,13 +26,14 @@ import { idempotentCommand } from './writes/idempotent-command.js';
  * `readOptions` throw if that client is closed.
  */
 interface Caller {
-  readonly outside: WriteGate;
+  /** The `client` of the store's `info()`. */
+  readonly context: object;
   readonly check: (options: WriteOptions) => WriteCall;
   readonly writeOptions: (call: CommitCall | undefined) => BatchOptions;
   readonly readOptions: (options: ReadOptions | undefined) => BatchOptions;
 }
 
-const transactionAdvice = "submit() has no 'tx' option. Keep the data in the store's keys";
+const transactionAdvice = "A state machine has no transactions. Keep the data in the store's keys";
 
 /**
  * Creates the client of one state machine. `submit` and `query` are deliberately not `async`: they
@@ -41,7 +42,7 @@ const transactionAdvice = "submit() has no 'tx' option. Keep the data in the sto
  */
 export function machineClient(name: string, core: ClientCore, caller: Caller): MachineClient {
   const { writes, reads, engine } = core;
-  const { outside } = caller;
+  const { context } = caller;
   const limits = [engine.valueBytesMax];
   const send = (command: Value, call?: CommitCall): Promise<SubmitResult> =>
     writes.add(caller.writeOptions(call), op.command, name, encodable(command), limits);
@@ -55,38 +56,29 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
           'command instead, and check it in the state machine.',
       );
     }
-    if (!isOnceKey(once)) {
-      const call = { timeoutMs, signal, node, once };
-      if (outside.isIdle) return send(command, call);
-      // The call may be held back briefly, and the caller could modify the command meanwhile.
-      const copy = new EncodedValue(codecs.balsa.encode(command, engine.valueBytesMax));
-      return outside.featureWrite(transactionAdvice, () => send(copy, call));
-    }
+    if (!isOnceKey(once)) return send(command, { timeoutMs, signal, node, once });
     const call = { timeoutMs, signal, node };
     // This is how long the nodes remember the idempotency key (`once`). 0 selects their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
     const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
     const use = new IdempotentCall({ ...once, ttlMs }, { method: 'submit', command: bytes });
     const commit = idempotentCommand(core, name, new EncodedValue(bytes), use);
-    return outside.featureWrite(transactionAdvice, () =>
-      use.after(
-        writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),
-        submitResultOf,
-      ),
-    );
+    const sent = writes.addCommit<CommandResponse>(caller.writeOptions(call), commit);
+    return use.after(sent, submitResultOf);
   }
 
   return {
     submit: (command, options) => {
       try {
-        if (options !== undefined) return sendWithOptions(command, options);
-        return outside.isIdle ? send(command) : sendWithOptions(command, {});
+        refuseInTransaction(context, 'machine.submit', transactionAdvice);
+        return options === undefined ? send(command) : sendWithOptions(command, options);
       } catch (error) {
         return rejectSoon(error);
       }
     },
     query: (question, options) => {
       try {
+        refuseInTransaction(context, 'machine.query', transactionAdvice);
         return reads.add(caller.readOptions(options), op.query, name, encodable(question));
       } catch (error) {
         return rejectSoon(error);

@@ -5,7 +5,6 @@
  * it for later calls.
  */
 
-import type { WriteGate } from '../api/activity.js';
 import type { MethodOptions } from '../api/method-options.js';
 import { checkOption } from '../base/options/options.js';
 import type { BatchOptionsResolver } from './batch-options.js';
@@ -18,7 +17,8 @@ export interface MachineClientsParts {
   /** The handle of the store client that owns the machine clients. */
   readonly client: { readonly isClosed: boolean };
   readonly core: ClientCore;
-  readonly outside: WriteGate;
+  /** The `client` of the store's `info()`. */
+  readonly context: object;
   readonly methodOptions: MethodOptions;
   readonly batchOptions: BatchOptionsResolver;
   readonly wallClock: WallClockWatch | undefined;
@@ -43,11 +43,11 @@ export class MachineClients {
   }
 
   #open(name: string): MachineClient {
-    const { client, core, outside, methodOptions, batchOptions, wallClock } = this.#parts;
+    const { client, core, context, methodOptions, batchOptions, wallClock } = this.#parts;
     const { writes, reads } = core;
     const { read, write } = methodOptions;
     const machine = machineClient(name, core, {
-      outside,
+      context,
       check: (options) => checkOption(write, '', options),
       writeOptions: (call) => {
         // The command may read `context.nowMs`, so report any wall-clock jump first.

@@ -21,6 +21,7 @@
  */
 
 import { BudgetShare } from '../api/call-budget.js';
+import { mayAffect } from '../api/call-context.js';
 import {
   type CheckedCall,
   type CheckedLease,
@@ -128,12 +129,11 @@ export class EtcdStore extends StoreMethods {
       retry,
       ...limits,
       outstanding: new OutstandingBytes(options.outstandingBytesMax, share),
-      storeId: JSON.stringify([
-        network,
-        addresses.toSorted(),
-        options.prefix,
-        options.separateLocks,
-      ]),
+      // One etcd has many addresses, and reports its id when the store opens. A proxy may hide it.
+      storeId: () => {
+        const { clusterId } = connection.restores.timeline;
+        return `${network} ${clusterId === '0' ? addresses.toSorted() : clusterId} ${options.prefix}`;
+      },
     });
     const closing = this.closing.signal;
     const parts = { ...this.common, limits: connection.limits, closing };
@@ -173,10 +173,12 @@ export class EtcdStore extends StoreMethods {
   }
 
   async get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined> {
+    this.checkContext('store.get');
     return (await this.entry<T>(key, options))?.value;
   }
 
   peek<T = Value>(key: Key): T | undefined {
+    this.checkContext('store.peek', 'Use tx.get()');
     return rejectPeek(key, this.common);
   }
 
@@ -187,25 +189,23 @@ export class EtcdStore extends StoreMethods {
    */
   override async increment(key: Key, ...args: api.Amount<api.IncrementOptions>): Promise<number> {
     const call = checkOption(this.common.options.increment, '', args[1]);
-    // A `lock` or `once` option needs extra guards, which the general write path adds.
-    if (isGuarded(call)) return await super.increment(key, ...args);
+    // A lock or the `once` option needs extra guards, which the general write path adds.
+    if (isGuarded(call) || mayAffect(this.common.info.client))
+      return await super.increment(key, ...args);
     const own = keyBytes(key, this.common);
     const add = incrementOf(own, args, call);
-    const write = { method: 'increment', operations: [add], call, use: undefined } as const;
-    return await this.common.outside.write(write, async (fenced) => {
-      if (fenced.lock) return (await this.write({ ...write, call: fenced })).total ?? 0;
-      const queued = { call, keys: [own], closing: this.closing.signal };
-      const { sums } = await this.#planner.order.run(queued, (left, previous) => {
-        const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
-        return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
-      });
-      return sums[0]?.total ?? 0;
+    const queued = { call, keys: [own], closing: this.closing.signal };
+    const { sums } = await this.#planner.order.run(queued, (left, previous) => {
+      const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
+      return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
     });
+    return sums[0]?.total ?? 0;
   }
 
   watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Changes<T> {
     const decoding = this.#decoding;
     try {
+      this.checkContext('store.watch');
       const span = this.#space.span(watchedSpanOf(target, this.common));
       const call = checkOption(this.common.options.watch, '', options);
       if (this.#watches >= this.#watchesMax) throw tooManyWatches(this.#watchesMax);
@@ -245,10 +245,12 @@ export class EtcdStore extends StoreMethods {
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
+    this.checkContext('store.locks');
     return await this.#locks.list(checkOption(this.common.options.call, '', options));
   }
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
+    this.checkContext('store.breakLock');
     return await this.#locks.break(name, checkOption(this.common.options.breakLock, '', options));
   }
 
@@ -278,6 +280,7 @@ export class EtcdStore extends StoreMethods {
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
+    this.checkContext('store.compact');
     const checked = checkOption(integer({ min: 1 }), 'revision', revision);
     const remaining = this.#connection.remainderOf(call);
     // Wait briefly for this thread's watches that are still starting. The compaction could
@@ -299,10 +302,6 @@ export class EtcdStore extends StoreMethods {
   close(): Promise<void> {
     this.#shutdown ??= this.#shutDown();
     return this.#shutdown;
-  }
-
-  protected override knownRevision(): number {
-    return this.#connection.restores.timeline.revision;
   }
 
   protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {

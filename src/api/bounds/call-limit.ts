@@ -85,12 +85,8 @@ export class CallLimit {
     return timeoutMs === undefined ? store : boundedStore(store, { timeoutMs }, unboundedCall);
   }
 
-  /** Wraps a generator so that the timeout applies to each `next` separately. */
-  steps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
-    return this.timeoutMs === undefined ? items : this.#boundedSteps(items);
-  }
-
-  async *#boundedSteps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
+  /** Wraps a generator so that each `next` is a call of its own. */
+  async *steps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
     let isWaiting = false;
     try {
       for (;;) {

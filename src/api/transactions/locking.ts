@@ -28,7 +28,7 @@ export function publishReads(locker: KeyLocker, { reads }: TransactionRun): void
  */
 export function missingLocks(
   locker: KeyLocker,
-  { reads, ranges, writes }: TransactionRun,
+  { reads, ranges, writes: { byKey: writes } }: TransactionRun,
 ): string[] {
   for (const [key, observation] of reads) {
     locker.publish(key, observation);
@@ -89,7 +89,7 @@ export function publishWrites(
   codec: Codec,
 ): string[] {
   const changed: string[] = [];
-  for (const [key, write] of writes) {
+  for (const [key, write] of writes.byKey) {
     const read = reads.get(key);
     if (read) changed.push(key);
     // The key was not read, so only the store knows the result of the increment.

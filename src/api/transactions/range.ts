@@ -23,7 +23,7 @@ import {
   spanOfRange,
 } from '../key-range.js';
 import type { KeySpan, Page, RawEntry, StoreOperation } from '../operation.js';
-import { keyOfWrite, type Write } from './writes.js';
+import { keyOfWrite, type Write, type Writes } from './writes.js';
 
 export type RangeGuard = Extract<StoreOperation, { readonly kind: 'range' }>;
 
@@ -80,6 +80,8 @@ export class RangeRead {
    * the next one can be popped.
    */
   readonly #own: (readonly [name: string, write: Write])[];
+  /** The ranges that the run had deleted by then. */
+  readonly #deletedSpans: readonly KeySpan[];
   #revision = 0;
   /** The number of stored keys in the part that has been read. */
   #count = 0;
@@ -87,9 +89,10 @@ export class RangeRead {
   #last: string | undefined;
   #isWhole = false;
 
-  constructor(query: RangeQuery, writes: ReadonlyMap<string, Write>) {
+  constructor(query: RangeQuery, { byKey, deletedSpans }: Writes) {
     this.query = query;
-    this.#own = Array.from(writes)
+    this.#deletedSpans = deletedSpans;
+    this.#own = Array.from(byKey)
       .filter(([, write]) => isIn(query.span, keyOfWrite(write)))
       .sort(([, a], [, b]) => this.#compare(keyOfWrite(b), keyOfWrite(a)));
   }
@@ -99,13 +102,14 @@ export class RangeRead {
    * merge.
    */
   get isPlain(): boolean {
-    return this.#own.length === 0 && this.query.limit === noLimit;
+    return this.#own.length + this.#deletedSpans.length === 0 && this.query.limit === noLimit;
   }
 
   /**
    * The number of stored keys needed to reach the limit, allowing for those that the run deleted.
    */
   get storedMax(): number {
+    if (this.#deletedSpans.length > 0) return noLimit;
     const deletes = this.#own.filter(([, { kind }]) => kind === 'delete');
     return Math.min(noLimit, this.query.limit + deletes.length);
   }
@@ -140,7 +144,10 @@ export class RangeRead {
       for (const found of this.#keysOf(page)) {
         this.#last = found.key;
         if (found.stored) this.#count += 1;
-        if (found.write?.kind === 'delete') continue;
+        const isCleared = this.#deletedSpans.some((span) =>
+          isIn(span, keyBytes(found.key, anyKey)),
+        );
+        if (found.write ? found.write.kind === 'delete' : isCleared) continue;
         yield found;
         left -= 1;
         if (left === 0) return;

@@ -13,13 +13,11 @@ import type { EngineLimits } from '../engine-limits.js';
 import { keyBytes, spanOfKey } from '../key-range.js';
 import type { MethodOptions } from '../method-options.js';
 import type { RawEntry } from '../operation.js';
-import type { OutsideCalls } from '../outside-calls.js';
 import { type Holder, oneEntry, type ReadPage } from '../pages.js';
 import type { ReadBudget } from '../read-budget.js';
 import type { Key, StoreInfo } from '../store.js';
 import type { WriteLimits } from '../write-limits.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import type { WorkDelays } from './pending-calls.js';
 
 /** What a run (one attempt of a transaction's callback) needs from its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
@@ -30,8 +28,6 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly options: MethodOptions;
   readonly readPage: ReadPage;
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly outside: OutsideCalls;
-  readonly workDelays: WorkDelays;
   /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }
@@ -50,8 +46,6 @@ export interface RunOwner extends Required<InTransaction> {
   readonly engine: RunEngine;
   readonly call: CheckedCall;
   readonly locker: KeyLocker;
-  /** The number of earlier runs. */
-  readonly runs: number;
 }
 
 /** What a run inherits from the previous run. */

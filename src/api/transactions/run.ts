@@ -1,72 +1,60 @@
 /**
  * The `tx` object that a transaction's callback receives. A `TransactionRun` is one run (attempt)
- * of the callback: it records what was read and buffers the writes. `transaction.ts` then commits
- * them, or starts another run after a conflict. `run-reader.ts` keeps the reads consistent, and
+ * of the callback: it records what was read and buffers the writes. `commit.ts` then commits them,
+ * or prepares another run after a conflict. `run-reader.ts` keeps the reads consistent, and
  * `run-engine.ts` defines what a run needs from its store.
  */
 
-import { isRaftError, type RaftError } from '../../base/errors.js';
 import {
   anyList,
   checkOption,
   optionError,
   rejectExtraOptions,
 } from '../../base/options/options.js';
-import type { CheckedCall } from '../call-options.js';
-import { finiteTtl } from '../call-options.js';
+import { isThenable } from '../../base/runtime/promises.js';
+import { type CheckedCall, type Expiry, finiteTtl } from '../call-options.js';
 import { checkValue } from '../codec.js';
-import { JoinedReads } from '../joined-reads.js';
-import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from '../key-range.js';
-import type { Page, PageQuery } from '../operation.js';
+import {
+  checkedKeyText,
+  deletedSpanOf,
+  isEmptySpan,
+  isRange,
+  keyBytes,
+  keyText,
+  spanOfKey,
+} from '../key-range.js';
+import type { Page, PageQuery, RawEntry } from '../operation.js';
+import { timeToLive } from '../option-fields.js';
 import { optionalRead, optionalWrite } from '../optional-access.js';
-import { pagesOf, type ReadPage } from '../pages.js';
-import type {
-  Amount,
-  ExpiryOptions,
-  IncrementOptions,
-  Key,
-  StoreEntry,
-  StoreInfo,
-  Transaction,
-  TransactionRange,
-  TransactionRangeOptions,
-  Value,
-} from '../store.js';
+import { oneEntry, pagesOf, type ReadPage } from '../pages.js';
+import { lastValues, stringKeys } from '../set-many-entries.js';
+import type * as api from '../store.js';
+import type { Key, StoreEntry, Value } from '../store.js';
 import { deferError, rejectSoon } from '../store-errors.js';
 import { decodeAt } from '../stored-value.js';
-import { bytesOfWrite, tooLarge } from '../write-limits.js';
-import { incrementOf } from '../writes/write.js';
+import { incrementOf, setOf } from '../writes/write.js';
 import type { KeyLocker, Observation } from './key-locks.js';
-import { PendingWork } from './pending-calls.js';
+import { PendingCalls } from './pending-calls.js';
 import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.js';
-import {
-  observeLatest,
-  type RunEngine,
-  type RunHints,
-  type RunOwner,
-  tooMany,
-} from './run-engine.js';
+import { observeLatest, type RunEngine, type RunHints, type RunOwner } from './run-engine.js';
 import { RunReader } from './run-reader.js';
-import { mergeWrites, valueAfter, type Write, withResolvedTtl } from './writes.js';
+import { type NamedWrite, WriteBuffer } from './write-buffer.js';
+import { valueAfter, type Write, withResolvedTtl } from './writes.js';
 
-const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
+/** Computes the result of a read from the key's name, and what the run had written to it. */
+type Result<T> = (name: string, written: Write | undefined) => Promise<T> | T;
 
-export class TransactionRun implements Transaction {
+const noOptions =
+  'tx.delete() takes no options. For a conditional delete, read the key with tx.get() first.';
+
+/** The methods of `Transaction` are properties, because the callback may destructure `tx`. */
+export class TransactionRun implements api.Transaction {
   readonly reads: Map<string, Observation> = new Map();
   readonly ranges: RangeRead[] = [];
-  readonly writes: Map<string, Write> = new Map();
+  readonly writes: WriteBuffer;
   /** The queue and the cache find this on `tx` (`features/shared/transactions.ts`). */
-  readonly work: PendingWork;
-  readonly joined: JoinedReads;
+  readonly pending: PendingCalls = new PendingCalls();
   readonly reader: RunReader;
-  /** The keys that were set with `optionalWrite`. */
-  optionalWrites: Map<string, Write> | undefined;
-  /** Set when a write exceeds a limit. Nothing may then commit, even if the callback catches it. */
-  limitError: RaftError | undefined;
-  /** Whether `resolveTtls` must be called before the commit. */
-  hasUnresolvedTtls = false;
-  /** The size of the values in `writes`, which counts as outstanding until `release`. */
-  #bytes = 0;
   /** The keys that were read only with `optionalRead`. */
   #optional: Set<string> | undefined;
   readonly #engine: RunEngine;
@@ -74,117 +62,53 @@ export class TransactionRun implements Transaction {
   readonly #locker: KeyLocker;
 
   constructor(owner: RunOwner, hints: RunHints) {
-    const { engine, call, locker } = owner;
-    this.work = new PendingWork(engine.workDelays);
+    this.writes = new WriteBuffer(owner.engine);
     this.reader = new RunReader(owner, hints);
-    this.joined = new JoinedReads(this, owner);
-    this.#engine = engine;
-    this.#call = call;
-    this.#locker = locker;
-    // The callback may destructure `tx`. Getters could bind on demand, but spies need plain
-    // properties. Closures are several times cheaper to create than the results of `bind`.
-    const methods = TransactionRun.prototype;
-    this.info = () => methods.info.call(this);
-    this.get = (key, mode) => methods.get.call(this, key, mode) as never;
-    this.getMany = (keys) => methods.getMany.call(this, keys) as never;
-    this.entries = (range, options) => methods.entries.call(this, range, options) as never;
-    this.keys = (range, options) => methods.keys.call(this, range, options);
-    this.count = (range, options) => methods.count.call(this, range, options);
-    this.set = (key, value, options, mode) => methods.set.call(this, key, value, options, mode);
-    this.delete = (key, extra) => methods.delete.call(this, key, extra);
-    this.increment = (key, ...args) => methods.increment.call(this, key, ...args);
+    this.#engine = owner.engine;
+    this.#call = owner.call;
+    this.#locker = owner.locker;
   }
 
-  info(): StoreInfo {
-    return this.#engine.info;
-  }
+  info = (): api.StoreInfo => this.#engine.info;
 
-  get<T = Value>(key: Key, mode?: unknown): Promise<T | undefined> {
-    try {
-      this.#checkOpen();
-      const name = checkedKeyText(key, this.#engine);
-      const written = this.writes.get(name);
-      if (mode !== optionalRead) {
-        this.#optional?.delete(name);
-      } else if (!this.reads.has(name)) {
-        this.#optional ??= new Set();
-        this.#optional.add(name);
-      }
-      const { readBudget } = this.#engine;
-      if (needsStore(written)) this.reader.hold();
-      this.work.markLoads();
-      return this.work.read(
-        readBudget?.isSpent()
-          ? readBudget.wait().then(() => this.#get<T>(name, written))
-          : this.#get<T>(name, written),
-      );
-    } catch (error) {
-      return rejectSoon(error);
-    }
-  }
+  // ── reads ──
 
-  /** `written` is what the run had written to the key when `get` was called. */
-  #get<T>(name: string, written: Write | undefined): Promise<T | undefined> | T | undefined {
-    if (needsStore(written) && !this.reads.has(name)) {
-      const observation = this.reader.observeSync(name);
-      if (observation === undefined) return this.#getLater(name, written);
-      this.reads.set(name, observation);
-    }
-    return this.#valueOf(name, written);
-  }
+  get = <T = Value>(key: Key, mode?: unknown): Promise<T | undefined> =>
+    this.#read(() => this.#lookUp(this.#nameOf(key), this.#valueOf<T>, mode));
 
-  async #getLater<T>(name: string, written: Write | undefined): Promise<T | undefined> {
-    const { readBudget } = this.#engine;
-    const observation = await this.reader.observe(name);
-    // A concurrent `get` of the same key may have finished first.
-    if (!this.reads.has(name)) this.reads.set(name, observation);
-    // All transactions that waited for this key may resume together, so check the budget again.
-    if (readBudget?.isSpent()) await readBudget.wait();
-    return this.#valueOf(name, written);
-  }
+  has = (key: Key): Promise<boolean> =>
+    this.#read(() =>
+      this.#lookUp(
+        this.#nameOf(key),
+        (name, written) => this.#bytesOf(name, written) !== undefined,
+      ),
+    );
 
-  #valueOf<T>(name: string, written: Write | undefined): T | undefined {
-    return this.#decode(name, valueAfter(written, this.reads.get(name)?.value, this.#engine.codec));
-  }
+  entry = <T = Value>(key: Key): Promise<StoreEntry<T> | undefined> =>
+    this.#read(() => this.#entry<T>(this.#nameOf(key)));
 
-  /** Reads the transaction's idempotency record (`once`), before any other key. */
-  getRecord(key: Uint8Array): Promise<Value | undefined> {
-    return this.reader.readRecord(() => this.get(key));
-  }
+  getMany = <T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> =>
+    this.#read(() => {
+      const names = checkOption(anyList<Key>('keys'), 'keys', keys).map((key) => this.#nameOf(key));
+      return Promise.all(names.map(async (name) => await this.#lookUp(name, this.#valueOf<T>)));
+    });
 
-  async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
-    const list = checkOption(anyList<Key>('keys'), 'keys', keys);
-    return await Promise.all(list.map((key) => this.get<T>(key)));
-  }
+  entries = <T = Value>(
+    range?: api.TransactionRange,
+    options?: api.TransactionRangeOptions,
+  ): AsyncIterableIterator<StoreEntry<T>> =>
+    this.#scan(this.#queryOf(range, options), 'entries', (found) => this.#entryOf<T>(found));
 
-  entries<T = Value>(
-    range?: TransactionRange,
-    options?: TransactionRangeOptions,
-  ): AsyncIterableIterator<StoreEntry<T>> {
-    return this.#entries<T>(this.#queryOf(range, options));
-  }
+  keys = (
+    range?: api.TransactionRange,
+    options?: api.TransactionRangeOptions,
+  ): AsyncIterableIterator<string> =>
+    this.#scan(this.#queryOf(range, options), 'keys', ({ key }) => key);
 
-  async *#entries<T>(query: () => RangeQuery): AsyncGenerator<StoreEntry<T>> {
-    const read = this.#beginRange(query);
-    for await (const found of read.merge(this.#pages(read, 'entries'))) {
-      yield this.#entryOf<T>(found);
-      this.#checkOpen();
-    }
-  }
-
-  keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string> {
-    return this.#keys(this.#queryOf(range, options));
-  }
-
-  async *#keys(query: () => RangeQuery): AsyncGenerator<string> {
-    const read = this.#beginRange(query);
-    for await (const { key } of read.merge(this.#pages(read, 'keys'))) {
-      yield key;
-      this.#checkOpen();
-    }
-  }
-
-  async count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number> {
+  count = async (
+    range?: api.TransactionRange,
+    options?: api.TransactionRangeOptions,
+  ): Promise<number> => {
     const read = this.#beginRange(this.#queryOf(range, options));
     let count = 0;
     if (read.isPlain) {
@@ -193,65 +117,75 @@ export class TransactionRun implements Transaction {
       for await (const _ of read.merge(this.#pages(read, 'keys'))) count += 1;
     }
     return count;
-  }
+  };
 
-  set(key: Key, value: Value, options?: ExpiryOptions, mode?: unknown): void {
+  // ── writes ──
+
+  set = (key: Key, value: Value, options?: api.ExpiryOptions, mode?: unknown): void => {
     const bytes = this.#keyOf(key);
-    checkValue(value);
-    const { ttlMs, leaseId, keepTtl } = checkOption(this.#engine.options.expiry, '', options);
-    const { codec, valueBytesMax, outstanding } = this.#engine;
-    const writeOf = (): Write => {
-      outstanding.admit(this.#bytes);
-      const encoded = codec.encode(value, valueBytesMax);
-      return { kind: 'set', key: bytes, value: encoded, ttlMs: finiteTtl(ttlMs), leaseId, keepTtl };
-    };
-    if (mode === optionalWrite) {
-      this.optionalWrites ??= new Map();
-      this.optionalWrites.set(nameOf(key, bytes), writeOf());
-    } else {
-      this.joined.checkSet(nameOf(key, bytes));
-      this.#write(nameOf(key, bytes), writeOf);
-    }
-  }
+    const expiry = checkOption(this.#engine.options.expiry, '', options);
+    const encode = (): NamedWrite => [nameOf(key, bytes), this.#setOf(bytes, value, expiry)];
+    if (mode === optionalWrite) this.writes.addOptional(encode());
+    else this.writes.add(() => [encode()]);
+  };
 
-  delete(key: Key, extra?: never): void {
-    rejectExtraOptions(
-      extra,
-      'tx.delete() takes no options. For a conditional delete, read the key with tx.get() first.',
+  setMany = (entries: Iterable<readonly [Key, Value]>, options?: api.ExpiryOptions): void => {
+    this.#checkOpen();
+    const expiry = checkOption(this.#engine.options.expiry, '', options);
+    this.writes.add(() =>
+      Array.from(lastValues(entries, this.#engine), ([name, value]) => [
+        name,
+        this.#setOf(this.#keyOf(name), value, expiry),
+      ]),
     );
-    const bytes = this.#keyOf(key);
-    this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));
-  }
+  };
 
-  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): void {
+  delete = (target: Key | api.KeyRange, extra?: never): void => {
+    this.#checkOpen();
+    rejectExtraOptions(extra, noOptions);
+    if (isRange(target)) this.writes.deleteSpan(deletedSpanOf(target, this.#engine));
+    else this.writes.add(() => [this.#deletionOf(target)]);
+  };
+
+  deleteMany = (keys: Iterable<string>, extra?: never): void => {
+    this.#checkOpen();
+    rejectExtraOptions(extra, noOptions);
+    this.writes.add(() => stringKeys(keys).map((key) => this.#deletionOf(key)));
+  };
+
+  increment = (key: Key, ...args: api.Amount<Pick<api.IncrementOptions, 'ttlMs'>>): void => {
     const bytes = this.#keyOf(key);
     const write = incrementOf(bytes, args, checkOption(this.#engine.options.ttl, '', args[1]));
-    this.#write(nameOf(key, bytes), () => write);
+    this.writes.add(() => [[nameOf(key, bytes), write]]);
+  };
+
+  expire = (key: Key, ttlMs: number): Promise<boolean> =>
+    this.#read(() => this.#expire(this.#nameOf(key), checkOption(timeToLive, 'ttlMs', ttlMs)));
+
+  persist = (key: Key): Promise<boolean> =>
+    this.#read(() => this.#expire(this.#nameOf(key), undefined));
+
+  // ── for the retry loop and the cache ──
+
+  /** Reads the transaction's idempotency record (`once`), before any other key. */
+  getRecord(key: Uint8Array): Promise<Value | undefined> {
+    return this.reader.readRecord(async () => this.#lookUp(this.#nameOf(key), this.#valueOf));
   }
 
   /** Resolves each `set` with `keepTtl` (see `Write`) by reading its key. */
   async resolveTtls(): Promise<void> {
-    for (const [name, write] of this.writes) {
+    const { byKey } = this.writes;
+    for (const [name, write] of byKey) {
       if (write.kind !== 'set' || !write.keepTtl) continue;
-      this.reader.hold();
-      const observation = this.reads.get(name) ?? (await this.reader.observe(name));
+      const { value } = await this.#observe(name);
       this.#checkOpen();
-      this.reads.set(name, observation);
-      this.writes.set(name, withResolvedTtl(write, { exists: observation.value !== undefined }));
+      byKey.set(name, withResolvedTtl(write, { exists: value !== undefined }));
     }
-  }
-
-  /** Adds a key to those that the commit checks. */
-  addRead(name: string, observation: Observation, { isOptional }: { isOptional: boolean }): void {
-    this.reads.set(name, observation);
-    if (!isOptional) return;
-    this.#optional ??= new Set();
-    this.#optional.add(name);
   }
 
   /** Whether everything that the callback has read through `tx` is committed and still current. */
   async isCurrent(): Promise<boolean> {
-    if (this.writes.size > 0 || this.ranges.length > 0) return false;
+    if (!this.writes.isEmpty || this.ranges.length > 0) return false;
     const isSame = async ([name, { revision }]: [string, Observation]): Promise<boolean> =>
       (await observeLatest(this.#engine, name, this.#call)).revision === revision;
     return (await Promise.all(Array.from(this.reads, isSame))).every(Boolean);
@@ -262,17 +196,10 @@ export class TransactionRun implements Transaction {
     this.#locker.shareAll();
   }
 
-  /** Drops the optional writes from a commit that is too large. Returns whether there were any. */
-  dropOptionalWrites(): boolean {
-    const hadWrites = this.optionalWrites !== undefined;
-    this.optionalWrites = undefined;
-    return hadWrites;
-  }
-
   /** Drops the optional reads from a commit that is too large. Returns whether there were any. */
   dropOptionalReads(): boolean {
     // Optional writes may depend on these reads.
-    this.dropOptionalWrites();
+    this.writes.dropOptional();
     const { size } = this.reads;
     for (const name of this.#optional ?? []) this.reads.delete(name);
     return this.reads.size < size;
@@ -280,45 +207,99 @@ export class TransactionRun implements Transaction {
 
   /** Closes the run after the callback has finished. Any later use of `tx` fails. */
   end(): void {
-    if (!this.work.isFinished) this.#engine.outside.end();
-    this.work.isFinished = true;
+    this.pending.isFinished = true;
     this.reader.release();
   }
 
-  /**
-   * Stops counting the writes toward the limit on in-flight bytes. If they are sent, the engine
-   * counts them again.
-   */
-  release(): void {
-    this.#engine.outstanding.count(-this.#bytes);
-    this.#bytes = 0;
+  #read<T>(begin: () => Promise<T> | T): Promise<T> {
+    try {
+      this.#checkOpen();
+      return this.pending.read(begin());
+    } catch (error) {
+      return rejectSoon(error);
+    }
   }
 
-  #write(name: string, writeOf: () => Write): void {
-    const { writeBytesMax, outstanding, codec } = this.#engine;
-    const operationsMax = this.#engine.keysMax ?? this.#engine.operationsMax;
-    if (this.writes.size >= operationsMax && !this.writes.has(name)) {
-      this.limitError ??= tooMany('writes', `more than ${operationsMax} keys`, { operationsMax });
-    }
-    if (this.limitError) throw this.limitError;
-    try {
-      const earlier = this.writes.get(name);
-      const operation = mergeWrites(earlier, writeOf(), codec);
-      const change = bytesOfWrite(operation) - bytesOfWrite(earlier);
-      if (this.#bytes + change > writeBytesMax) throw tooLarge(writeBytesMax);
-      this.#bytes += change;
-      outstanding.count(change);
-      this.writes.set(name, operation);
-      this.hasUnresolvedTtls ||= operation.kind === 'set' && operation.keepTtl === true;
-    } catch (error) {
-      if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
-      throw error;
-    }
+  /** Reads a key from the store unless the run has overwritten it, and then computes `result`. */
+  #lookUp<T>(name: string, result: Result<T>, mode?: unknown): Promise<T> | T {
+    const written = this.writes.get(name);
+    if (mode !== optionalRead) this.#optional?.delete(name);
+    else if (!this.reads.has(name)) this.#optional = (this.#optional ?? new Set()).add(name);
+    const needsStore = written === undefined || written.kind === 'increment';
+    const observing = needsStore ? this.#observe(name) : undefined;
+    return isThenable(observing) || this.#engine.readBudget?.isSpent()
+      ? this.#later(observing, () => result.call(this, name, written))
+      : result.call(this, name, written);
+  }
+
+  async #later<T>(observing: unknown, result: () => Promise<T> | T): Promise<T> {
+    const { readBudget } = this.#engine;
+    await observing;
+    // All transactions that waited for this key may resume together, so check the budget now.
+    if (readBudget?.isSpent()) await readBudget.wait();
+    return await result();
+  }
+
+  /** Adds the key to those that the commit checks, and returns its state in the store. */
+  #observe(name: string): Promise<Observation> | Observation {
+    this.reader.hold();
+    const observation = this.reads.get(name) ?? this.reader.observeSync(name);
+    if (observation) return this.reads.getOrInsert(name, observation);
+    // A concurrent read of the same key may finish first.
+    return this.reader.observe(name).then((late) => this.reads.getOrInsert(name, late));
+  }
+
+  #bytesOf(name: string, written: Write | undefined): Uint8Array | undefined {
+    return valueAfter(written, this.reads.get(name)?.value, this.#engine.codec);
+  }
+
+  #valueOf<T = Value>(name: string, written: Write | undefined): T | undefined {
+    return this.#decode(name, this.#bytesOf(name, written));
+  }
+
+  async #entry<T>(key: string): Promise<StoreEntry<T> | undefined> {
+    const write = this.writes.get(key);
+    if (write?.kind === 'delete') return undefined;
+    const stored = await this.#storedEntry(key);
+    return (stored ?? write) && this.#entryOf<T>({ key, stored, write });
+  }
+
+  /** An observation has no metadata, so this reads the key again at the run's revision. */
+  async #storedEntry(name: string): Promise<RawEntry | undefined> {
+    this.#optional?.delete(name);
+    if (!(await this.#observe(name)).value) return undefined;
+    const query = oneEntry(spanOfKey(keyBytes(name, this.#engine)), this.reader.revision);
+    const call = { ...this.#call, consistency: 'linearizable' } as const;
+    const { entries } = await this.reader.readPage({ ...query, isRaw: true }, call);
+    return entries[0] as RawEntry | undefined;
+  }
+
+  /** Sets the key to its own value with a new TTL, or with none. */
+  async #expire(name: string, ttlMs: number | undefined): Promise<boolean> {
+    const stored = await this.#storedEntry(name);
+    this.#checkOpen();
+    const written = this.writes.get(name);
+    const value = valueAfter(written, stored?.value, this.#engine.codec);
+    if (value === undefined || !(ttlMs || expiresAfter(written, stored))) return false;
+    const key = keyBytes(name, this.#engine);
+    this.writes.add(() => [[name, { kind: 'set', key, value, ttlMs, leaseId: undefined }]]);
+    return true;
+  }
+
+  #setOf(key: Uint8Array, value: Value, expiry: Expiry): Write {
+    const { codec, valueBytesMax, outstanding } = this.#engine;
+    checkValue(value);
+    outstanding.admit(this.writes.bytes);
+    return setOf(key, codec.encode(value, valueBytesMax), expiry) as Write;
+  }
+
+  #deletionOf(key: Key): NamedWrite {
+    const bytes = this.#keyOf(key);
+    return [nameOf(key, bytes), { kind: 'delete', span: spanOfKey(bytes) }];
   }
 
   #checkOpen(): void {
-    this.work.calls += 1;
-    if (!this.work.isFinished) return;
+    if (!this.pending.isFinished) return;
     throw optionError(
       'tx',
       "'tx' was used after its transaction callback had finished. Await every call on 'tx' before " +
@@ -331,16 +312,31 @@ export class TransactionRun implements Transaction {
     return keyBytes(key, this.#engine);
   }
 
-  #queryOf(range: unknown, options: TransactionRangeOptions | undefined): () => RangeQuery {
+  #nameOf(key: Key): string {
+    return checkedKeyText(key, this.#engine);
+  }
+
+  #queryOf(range: unknown, options: api.TransactionRangeOptions | undefined): () => RangeQuery {
     return deferError(() => rangeQueryOf(range, options, this.#engine));
   }
 
   #beginRange(query: () => RangeQuery): RangeRead {
     this.#checkOpen();
-    this.work.markLoads();
     const read = new RangeRead(query(), this.writes);
     if (!isEmptySpan(read.query.span)) this.ranges.push(read);
     return read;
+  }
+
+  async *#scan<T>(
+    query: () => RangeQuery,
+    what: 'entries' | 'keys',
+    itemOf: (found: MergedKey) => T,
+  ): AsyncGenerator<T> {
+    const read = this.#beginRange(query);
+    for await (const found of read.merge(this.#pages(read, what))) {
+      yield itemOf(found);
+      this.#checkOpen();
+    }
   }
 
   /** Yields the stored pages of a range at the run's revision. A count has a single page. */
@@ -348,9 +344,9 @@ export class TransactionRun implements Transaction {
     const { span, reverse } = read.query;
     if (isEmptySpan(span)) return;
     this.reader.hold();
-    await this.work.read(this.#locker.take(lockOfRange(span)));
+    await this.pending.read(this.#locker.take(lockOfRange(span)));
     const readPage: ReadPage = (query, call) =>
-      this.work.read(this.reader.readPage({ ...query, isRaw: true }, call));
+      this.pending.read(this.reader.readPage({ ...query, isRaw: true }, call));
     const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
     for (let agrees = false; !agrees;) {
       this.#checkOpen();
@@ -382,8 +378,11 @@ export class TransactionRun implements Transaction {
   }
 }
 
-function needsStore(written: Write | undefined): boolean {
-  return written === undefined || written.kind === 'increment';
+/** Whether a key has a TTL or a lease after the run's write to it. */
+function expiresAfter(write: Write | undefined, stored: RawEntry | undefined): boolean {
+  if (write?.kind === 'set' && !write.keepTtl) return (write.ttlMs ?? write.leaseId) !== undefined;
+  if (stored) return stored.leaseId !== undefined;
+  return write?.kind !== 'delete' && finiteTtl(write?.ttlMs) !== undefined;
 }
 
 /** Returns the key as a string, so that its string and byte forms map to the same entry. */

@@ -7,7 +7,7 @@ import { exactSum, exactSumOf } from '../../protocol/number.js';
 import { finiteTtl } from '../call-options.js';
 import { type Codec, codecs } from '../codec.js';
 import { keyText } from '../key-range.js';
-import type { StoreOperation } from '../operation.js';
+import type { KeySpan, StoreOperation } from '../operation.js';
 import { noTtlToKeep, notANumber } from '../store-errors.js';
 
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
@@ -18,6 +18,13 @@ type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
  * before the commit.
  */
 export type Write = OperationOf<'set' | 'delete' | 'increment'>;
+
+/** What a run has written so far. */
+export interface Writes {
+  readonly byKey: ReadonlyMap<string, Write>;
+  /** The deleted ranges. A key in `byKey` that is in one of them was written later. */
+  readonly deletedSpans: readonly KeySpan[];
+}
 
 export function keyOfWrite(write: Write): Uint8Array {
   return write.kind === 'delete' ? write.span.start : write.key;

@@ -6,21 +6,18 @@
  * guards, and operations), passes that to the engine, and converts the `Outcome` to its public
  * result.
  */
-import {
-  anyList,
-  checkOption,
-  describe,
-  optionError,
-  undefinedValue,
-} from '../../base/options/options.js';
+
+import { checkOption, optionError, undefinedValue } from '../../base/options/options.js';
+import { currentScope } from '../../base/runtime/scope.js';
 import { deletion } from '../basic-store.js';
+import { refuseInTransaction, sendFenced } from '../call-context.js';
 import { isOnceKey, type WriteCall } from '../call-options.js';
 import type { Common } from '../client-state.js';
 import { checkValue } from '../codec.js';
 import { deletedSpanOf, isRange, keyBytes, keyText, spanOfKey } from '../key-range.js';
 import type { StoreOperation } from '../operation.js';
 import { timeToLive } from '../option-fields.js';
-import { lastValues } from '../set-many-entries.js';
+import { lastValues, stringKeys } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { noTtlToKeep } from '../store-errors.js';
@@ -42,7 +39,10 @@ type Entries = Iterable<readonly [key: Key, value: Value]>;
 const deletionAdvice =
   "To delete the key, call cas(key, expected, deletion), with { deletion } imported from 'balsa'.";
 
-const listOfKeys = anyList<unknown>('string keys');
+const insteadOf: Partial<Record<WriteMethod, string>> = {
+  cas: 'Use tx.get() and tx.set()',
+  atomic: 'Make the writes on tx',
+};
 
 /**
  * By the time a method returns, it has encoded its values and fixed its position in the order of
@@ -90,13 +90,7 @@ export class KeyWrites {
   deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
-    const own = Array.from(new Set(checkOption(listOfKeys, 'keys', keys)), (key) => {
-      if (typeof key !== 'string') {
-        const message = `deleteMany() accepts only string keys, but one of the keys is ${describe(key)}.`;
-        throw optionError('a key of deleteMany', message);
-      }
-      return keyBytes(key, engine);
-    });
+    const own = stringKeys(keys).map((key) => keyBytes(key, engine));
     checkCount('keys', own.length, engine.keysMax ?? own.length);
     const operations = own.map((key) => ({ kind: 'delete', span: spanOfKey(key) }) as const);
     return this.#write('deleteMany', operations, call, deletionOf);
@@ -175,9 +169,7 @@ export class KeyWrites {
       use: undefined,
       isOfTransaction: true,
     } as const;
-    const { outside } = this.#engine;
-    if (outside.isIdle) return this.#engine.write(write);
-    return outside.write(write, (fenced) => this.#engine.write({ ...write, call: fenced }));
+    return this.#engine.write(write);
   }
 
   encode(value: Value): Uint8Array {
@@ -207,16 +199,15 @@ export class KeyWrites {
     const use = isOnceKey(call.once)
       ? new IdempotentCall(call.once, { method, operations, codec: this.#engine.codec })
       : undefined;
-    const write = { method, operations, call, use };
-    const { outside } = this.#engine;
-    if (outside.isIdle) return this.#sendFor(write, resultIn);
-    // The caller must await this very promise, because Bun's stack traces end at a `then`.
-    return outside.write(write, (fenced) => this.#sendFor({ ...write, call: fenced }, resultIn));
-  }
-
-  #sendFor<Result>(write: CalledWrite, resultIn: (outcome: Outcome) => Result): Promise<Result> {
-    const outcome = this.#engine.write(write);
-    return write.use ? write.use.after(outcome, resultIn) : outcome.then(resultIn);
+    const { client } = this.#engine.info;
+    if (currentScope()) {
+      const name = method === 'atomic' ? 'write.commit' : `store.${method}`;
+      refuseInTransaction(client, name, insteadOf[method]);
+    }
+    return sendFenced(client, call, (fenced) => {
+      const outcome = this.#engine.write({ method, operations, call: fenced, use });
+      return use ? use.after(outcome, resultIn) : outcome.then(resultIn);
+    });
   }
 }
 

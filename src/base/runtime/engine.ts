@@ -27,12 +27,6 @@ export const isExitFinal: boolean = deno === undefined;
 export const leaksListeners: boolean = deno !== undefined;
 
 /**
- * Whether stack traces show computed function names, as in `{ [name]() {} }`. Bun shows only names
- * that appear in the source.
- */
-export const tracesComputedNames: boolean = bun === undefined;
-
-/**
  * Throws `RAFT_UNSUPPORTED_RUNTIME` in Bun and Deno. `need` names the Node.js capability that
  * `feature` requires.
  */

@@ -19,6 +19,7 @@ import {
 } from '../options/options.js';
 import { throwLater } from '../time/clock.js';
 import { onAbort } from '../time/on-abort.js';
+import { unscoped } from './scope.js';
 
 /**
  * The base type of all events. Other fields must be readonly plain data that survives a structured
@@ -194,7 +195,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
     // the next event, and removed ones are skipped immediately.
     for (const subscriber of [...subscribers]) {
       try {
-        if (subscribers.has(subscriber)) subscriber.handleEvent(event);
+        if (subscribers.has(subscriber)) unscoped(() => subscriber.handleEvent(event));
       } catch (error) {
         throwLater(error);
       }

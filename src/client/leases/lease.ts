@@ -5,6 +5,7 @@
  */
 import type { Lease, LeaseId, Lock } from '../../api/store.js';
 import { inMicrotask } from '../../base/runtime/promises.js';
+import { unscoped } from '../../base/runtime/scope.js';
 
 interface HoldingParts {
   /** Asks the nodes to release the lease or lock. */
@@ -77,7 +78,7 @@ export class Holding {
     // Release in a microtask, so that the write is sent only after the signal's listeners have run.
     this.#closing = inMicrotask(atNodes);
     this.#onEnd();
-    this.#controller?.abort();
+    unscoped(() => this.#controller?.abort());
     return this.#closing;
   }
 }

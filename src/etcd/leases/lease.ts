@@ -8,6 +8,7 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import type { Lease, LeaseId } from '../../api/store.js';
 import { leaseEnded } from '../../api/store-errors.js';
+import { unscoped } from '../../base/runtime/scope.js';
 import type { Connection } from '../connection/connection.js';
 import { etcdErrorIn } from '../failure.js';
 import { withAttempts } from '../writes/attempts.js';
@@ -105,6 +106,6 @@ export class EtcdLease implements Lease {
   #end(): void {
     if (this.signal.aborted) return;
     this.#renewing[Symbol.dispose]();
-    this.#controller.abort(leaseEnded(this.id));
+    unscoped(() => this.#controller.abort(leaseEnded(this.id)));
   }
 }

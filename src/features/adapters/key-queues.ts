@@ -3,7 +3,6 @@
  * are applied in the order they were made, so the session and rate limit adapters queue their
  * writes to each key here.
  */
-import { adapterRunner } from './adapter-calls.js';
 
 /** Runs the tasks for each key one at a time, in order. Different keys run concurrently. */
 export class KeyQueues {
@@ -12,8 +11,7 @@ export class KeyQueues {
 
   /** Queues a task, which never starts synchronously. A failure does not affect later tasks. */
   add<T>(key: string, work: () => Promise<T>): Promise<T> {
-    // A task's stack trace does not reach the call that queued it, so the task needs the runner too.
-    const result = this.drained(key).then(() => adapterRunner.call(work, undefined));
+    const result = this.drained(key).then(work);
     const forget = (): void => {
       if (this.#tails.get(key) === end) this.#tails.delete(key);
     };

@@ -26,6 +26,7 @@ import {
   invalidValue,
   optionError,
 } from '../../base/options/options.js';
+import { currentScope, unscoped } from '../../base/runtime/scope.js';
 import {
   checkCallOptions,
   checkChangeOptions,
@@ -33,7 +34,7 @@ import {
   checkStore,
   nameOption,
 } from '../shared/arguments.js';
-import { outsideTransactions, removeOutside, withinTransaction } from '../shared/transactions.js';
+import { withinTransaction, withoutTransaction } from '../shared/transactions.js';
 import { SizeLimit } from './capacity/size-limit.js';
 import { SpaceAllocator } from './capacity/space-allocator.js';
 import { monitorFreeSpace } from './capacity/store-share.js';
@@ -43,8 +44,8 @@ import { isExpired, kindOf } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import type { UsageCounters } from './format/usage-counters.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
-import { LoadContext } from './loads/load-context.js';
-import { Loader, type LoaderParts } from './loads/loader.js';
+import { LoadContext, refuseNestedLoad } from './loads/load-context.js';
+import { Loader, type LoaderParts, type LoadRequest } from './loads/loader.js';
 import {
   type CheckedLoad,
   cacheOptions,
@@ -76,8 +77,8 @@ const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', '
  */
 const copyBytesMax = 2 ** 28;
 
-const setAdvice = 'Remove the entry with delete(key, { tx })';
-const clearAdvice = 'Remove entries with invalidate(tags, { tx })';
+const setting = { method: 'cache.set', advice: 'Remove the entry with delete(key, { tx })' };
+const clearing = { method: 'cache.clear', advice: 'Remove entries with invalidate(tags, { tx })' };
 
 const noTimeout = new CallLimit(undefined);
 
@@ -129,11 +130,15 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     this.#callLimit = new CallLimit(options.timeoutMs);
     this.#loader = new Loader(this.#parts);
     this.#reporter = new Reporter(this.#parts);
-    monitorFreeSpace(space);
+    unscoped(() => monitorFreeSpace(space));
     space.observer?.methods(this, name, callNames);
   }
 
   get<V extends T = T>(key: string, options?: api.CacheCallOptions): Promise<V | undefined> {
+    return unscoped(() => this.#lookUp<V>(key, options));
+  }
+
+  #lookUp<V>(key: string, options?: api.CacheCallOptions): Promise<V | undefined> {
     try {
       checkKey(key);
       const value = options === undefined ? this.#parts.reader.peek(key) : undefined;
@@ -145,7 +150,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     }
   }
 
-  async set(key: string, value: T, options?: api.CacheSetOptions): Promise<boolean> {
+  set(key: string, value: T, options?: api.CacheSetOptions): Promise<boolean> {
+    return withoutTransaction(this.#space.traits, setting, () => this.#set(key, value, options));
+  }
+
+  async #set(key: string, value: T, options?: api.CacheSetOptions): Promise<boolean> {
     const space = this.#space;
     const { bytesMax } = this.#parts.sizeLimit;
     const storeKey = space.keys.entry(checkKey(key));
@@ -159,9 +168,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
     const isCached = steps !== undefined && fits(space, steps, bytesMax);
     // If the value is too large to cache, remove the key so that its old value is not served.
-    const written = await outsideTransactions(space.traits, setAdvice, () =>
-      this.#write(isCached ? steps : removalOf([storeKey]), checked),
-    );
+    const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
     this.#reporter.schedule();
     return isCached && !written.isTooLarge;
   }
@@ -176,16 +183,23 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       if (typeof load !== 'function') throw invalidValue('load', load, callback.expected);
       const checked = checkLoad(options);
       const { signal } = checked;
-      const value = signal?.aborted ? undefined : this.#parts.reader.peek(key, checked.tags);
-      if (value !== undefined) return Promise.resolve(this.#recordLookup(value) as V);
-      return noTimeout.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
+      const caller = currentScope();
+      if (caller) refuseNestedLoad(this.#space, key);
+      return unscoped(() => {
+        const value = signal?.aborted ? undefined : this.#parts.reader.peek(key, checked.tags);
+        if (value !== undefined) return Promise.resolve(this.#recordLookup(value));
+        const context = new LoadContext(this.#space, caller);
+        return noTimeout.run(() => this.#getOrLoad({ key, load, context }, checked), { signal });
+      }) as Promise<V>;
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
-    return withinTransaction(options, () => this.#delete(key, options));
+    return withinTransaction(this.#space.traits, { method: 'cache.delete', options }, () =>
+      this.#delete(key, options),
+    );
   }
 
   async #delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
@@ -203,7 +217,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   invalidate(tags: string | readonly string[], options?: api.CacheChangeOptions): Promise<void> {
-    return withinTransaction(options, () => this.#invalidate(tags, options));
+    return withinTransaction(this.#space.traits, { method: 'cache.invalidate', options }, () =>
+      this.#invalidate(tags, options),
+    );
   }
 
   async #invalidate(
@@ -220,19 +236,20 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const clear = (call: Call): Promise<unknown> =>
       call.track(this.#writer.clear(abortCheckOf(call)).then(() => this.#parts.readLog.clear()));
     const bounds = checkCallOptions(options);
-    await outsideTransactions(this.#space.traits, clearAdvice, () =>
+    await withoutTransaction(this.#space.traits, clearing, () =>
       this.#callLimit.run(clear, bounds),
     );
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
     const { space, readLog, allocator } = this.#parts;
-    return await this.#callLimit.run(async (call) => {
+    const collect = async (call: Call): Promise<api.CacheStats> => {
       if (readLog.counts.hits + readLog.counts.misses + readLog.hits.size > 0)
         await this.#reporter.report();
       await allocator.evictionFinished();
       return await statsOf(this.#parts, call.bind(space.store));
-    }, checkCallOptions(options));
+    };
+    return await unscoped(() => this.#callLimit.run(collect, checkCallOptions(options)));
   }
 
   #get(key: string, store: Store): Promise<Value | undefined> {
@@ -240,14 +257,12 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   async #getOrLoad(
-    key: string,
-    load: (key: string) => Value,
+    { key, load, context }: Pick<LoadRequest, 'key' | 'load' | 'context'>,
     options: CheckedLoad,
   ): Promise<Value> {
     const found = await this.#loader.find(key, options.tags);
     const value = this.#recordLookup(found && valueIn(found));
     if (value !== undefined) return value;
-    const context = new LoadContext(this.#space, key);
     const request = { key, load, context, ttlMs: this.#ttlOf(options), tags: options.tags };
     try {
       return await this.#loader.load(request, found);
@@ -277,7 +292,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   #remove(keys: readonly string[], bounds: CallLimitOptions): Promise<WriteResult> {
-    return removeOutside(this.#space.traits, keys, () => this.#write(removalOf(keys), bounds));
+    return this.#write(removalOf(keys), bounds);
   }
 
   #removeInTransaction(

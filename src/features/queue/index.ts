@@ -28,10 +28,10 @@
  */
 
 // docs/internals/queue.md describes the design in more detail.
-import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { Store, Value } from '../../api/store.js';
 import { checkCallOptions, checkStore } from '../shared/arguments.js';
+import { withoutTransaction } from '../shared/transactions.js';
 import { queueLimits } from './limits.js';
 import { allMetrics, namesIn, prometheusOf } from './metrics.js';
 import { queueOf } from './open.js';
@@ -74,10 +74,7 @@ export function listQueues(store: Store, options?: QueueCallOptions): Promise<st
  */
 export function listQueues(store: Store): Promise<string[]>;
 export async function listQueues(store: Store, options?: QueueCallOptions): Promise<string[]> {
-  checkStore(store);
-  return await observedCall('listQueues', () =>
-    new CallLimit(undefined).run((call) => namesIn(call.bind(store)), checkCallOptions(options)),
-  );
+  return await overview(store, { method: 'listQueues', options }, namesIn);
 }
 
 /**
@@ -91,10 +88,16 @@ export function queuePrometheus(store: Store, options?: QueueCallOptions): Promi
  */
 export function queuePrometheus(store: Store): Promise<string>;
 export async function queuePrometheus(store: Store, options?: QueueCallOptions): Promise<string> {
-  checkStore(store);
-  const collect = async (call: Call): Promise<string> =>
-    prometheusOf(await allMetrics(call.bind(store)));
-  return await observedCall('queuePrometheus', () =>
-    new CallLimit(undefined).run(collect, checkCallOptions(options)),
-  );
+  return prometheusOf(await overview(store, { method: 'queuePrometheus', options }, allMetrics));
+}
+
+/** Makes a call that reads all queues of a store. */
+function overview<T>(
+  store: Store,
+  { method, options }: { readonly method: string; readonly options: QueueCallOptions | undefined },
+  read: (store: Store) => Promise<T>,
+): Promise<T> {
+  const run = (): Promise<T> =>
+    new CallLimit(undefined).run((call) => read(call.bind(store)), checkCallOptions(options));
+  return withoutTransaction(checkStore(store), { method }, () => observedCall(method, run));
 }

@@ -24,6 +24,7 @@ import {
   group,
   optionError,
 } from '../../base/options/options.js';
+import { unscoped } from '../../base/runtime/scope.js';
 import { nowMs } from '../shared/ambient.js';
 import {
   type CheckedChange,
@@ -31,7 +32,7 @@ import {
   checkChangeOptions,
   nameOption,
 } from '../shared/arguments.js';
-import { mayBeInCallback, outsideTransactions, withinTransaction } from '../shared/transactions.js';
+import { withinTransaction, withoutTransaction } from '../shared/transactions.js';
 import { Adder, type NewJob } from './adder.js';
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
@@ -85,7 +86,7 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   }
 
   add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
-    return withinTransaction(options, () => orRejected(() => this.#addOne(data, options, extra)));
+    return this.#within('add', options, () => orRejected(() => this.#addOne(data, options, extra)));
   }
 
   /** Not `async`, because the extra promises would slow down every call. */
@@ -102,10 +103,7 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
     const call =
       options === undefined ? defaultAddOptions : checkOption(optionsOf.add, '', options);
     if (call.replace) return this.#replace(data, call);
-    const adding = this.#add(this.#newJobs([data], call, call.id), call);
-    // `then` uses less memory than `await` in a burst of calls, but Bun's async stack traces stop
-    // at it. Use `await` only if a trace may have to find an enclosing callback.
-    return mayBeInCallback(this.#jobStore.traits) ? awaitFirst(adding) : adding.then(first);
+    return this.#add(this.#newJobs([data], call, call.id), call).then(first);
   }
 
   async #replace(data: T, call: tables.CheckedAdd): Promise<api.AddResult> {
@@ -117,12 +115,15 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
       );
     }
     const job = this.#newJobs([data], call, id)[0] as NewJob;
-    await this.#write(tx, callLimitsOfAdd(call), (one) => this.#replacer.replace(id, job, tx, one));
+    await this.#callLimit.run(
+      (one) => this.#replacer.replace(id, job, tx, one),
+      callLimitsOfAdd(call),
+    );
     return { id, added: true };
   }
 
   addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
-    return withinTransaction(options, () => this.#addMany(list, options));
+    return this.#within('addMany', options, () => this.#addMany(list, options));
   }
 
   async #addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
@@ -134,7 +135,7 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   work(handler: api.JobHandler<T, R>, options?: api.WorkOptions): api.Worker<T> {
     checkOption(callback, 'handler', handler);
     const { concurrency, leaseTtlMs } = checkOption(optionsOf.work, '', options);
-    return new QueueWorker<T>({
+    const parts = {
       jobStore: this.#jobStore,
       adder: this.#adder,
       handler: handler as api.JobHandler<Value>,
@@ -144,39 +145,48 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
       leaseTtlMs: leaseTtlMs ?? (this.#jobStore.traits.isEtcd ? 10_000 : 1_000),
       failed: this.#failedLimits,
       callTimeoutMs: this.#callLimit.timeoutMs,
-    });
+    };
+    return unscoped(() => new QueueWorker<T>(parts));
   }
 
   async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
     checkOption(nameOption, 'name', name);
     const call = checkOption(optionsOf.schedule, '', options);
-    await this.#run(callLimitsOfAdd(call), (jobStore) =>
+    await this.#run('schedule', callLimitsOfAdd(call), (jobStore) =>
       saveSchedule(jobStore, { name, cron }, call),
     );
   }
 
   async unschedule(name: string, options?: api.QueueCallOptions): Promise<boolean> {
     checkOption(nameOption, 'name', name);
-    return await this.#run(checkCallOptions(options), (jobStore) => deleteSchedule(jobStore, name));
+    return await this.#run('unschedule', checkCallOptions(options), (jobStore) =>
+      deleteSchedule(jobStore, name),
+    );
   }
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
-    return (await this.#run(checkCallOptions(options), readSchedules)).map(scheduleInfoOf);
+    return (await this.#run('schedules', checkCallOptions(options), readSchedules)).map(
+      scheduleInfoOf,
+    );
   }
 
   async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
-    const counts = await this.#run(checkCallOptions(options), (jobStore) => jobStore.counts());
+    const counts = await this.#run('counts', checkCallOptions(options), (jobStore) =>
+      jobStore.counts(),
+    );
     const { waiting, delayed, active, failed } = counts;
     return { waiting, delayed, active, failed };
   }
 
   async metrics(options?: api.QueueCallOptions): Promise<api.QueueMetrics> {
-    return await this.#run(checkCallOptions(options), metricsOf);
+    return await this.#run('metrics', checkCallOptions(options), metricsOf);
   }
 
   async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T, R> | undefined> {
     checkOption(tables.idOption, 'id', id);
-    return await this.#run(checkCallOptions(options), (jobStore) => jobInfo<T, R>(jobStore, id));
+    return await this.#run('job', checkCallOptions(options), (jobStore) =>
+      jobInfo<T, R>(jobStore, id),
+    );
   }
 
   async jobs(
@@ -187,15 +197,16 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
     const { limit, after, reverse, ...bounds } = checkOption(optionsOf.page, '', options);
     checkCursor(state, after);
     const page = { limit, after, reverse };
-    return await this.#run(bounds, (jobStore) => jobPage<T, R>(jobStore, state, page));
+    return await this.#run('jobs', bounds, (jobStore) => jobPage<T, R>(jobStore, state, page));
   }
 
   async result(id: string, options?: api.QueueCallOptions): Promise<R> {
     checkOption(tables.idOption, 'id', id);
     const watches = this.#jobStore;
-    const job = await noDefaultTimeout.run(
-      (call) => waitForFinishedJob({ jobStore: watches.boundTo(call), watches }, id, call.signal),
-      checkCallOptions(options),
+    const wait = (call: Call): ReturnType<typeof waitForFinishedJob> =>
+      waitForFinishedJob({ jobStore: watches.boundTo(call), watches }, id, call.signal);
+    const job = await withoutTransaction(watches.traits, { method: 'queue.result' }, () =>
+      noDefaultTimeout.run(wait, checkCallOptions(options)),
     );
     // Throw the job's error outside the timed call. Inside it, the job's own `RAFT_TIMEOUT` would
     // be mistaken for a timeout of the call.
@@ -203,7 +214,7 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   }
 
   retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return withinTransaction(options, () => this.#retry(id, options));
+    return this.#within('retry', options, () => this.#retry(id, options));
   }
 
   async #retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
@@ -214,7 +225,7 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   }
 
   remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
-    return withinTransaction(options, () => this.#remove(id, options));
+    return this.#within('remove', options, () => this.#remove(id, options));
   }
 
   async #remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
@@ -228,7 +239,7 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   }
 
   cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return withinTransaction(options, () => this.#cancel(id, options));
+    return this.#within('cancel', options, () => this.#cancel(id, options));
   }
 
   async #cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
@@ -248,30 +259,34 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   }
 
   async pause(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(checkCallOptions(options), (jobStore) =>
+    await this.#run('pause', checkCallOptions(options), (jobStore) =>
       changeRules(jobStore, (rules) => ({ ...rules, isPaused: true })),
     );
   }
 
   async resume(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(checkCallOptions(options), (jobStore) =>
+    await this.#run('resume', checkCallOptions(options), (jobStore) =>
       changeRules(jobStore, ({ isPaused: _, ...limits }) => limits),
     );
   }
 
   async isPaused(options?: api.QueueCallOptions): Promise<boolean> {
-    return (await this.#run(checkCallOptions(options), readRules)).isPaused === true;
+    return (await this.#run('isPaused', checkCallOptions(options), readRules)).isPaused === true;
   }
 
   async setLimits(limits: api.WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
-    await this.#run(checkCallOptions(options), (jobStore) =>
+    await this.#run('setLimits', checkCallOptions(options), (jobStore) =>
       changeRules(jobStore, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) })),
     );
   }
 
   async limits(options?: api.QueueCallOptions): Promise<api.WorkLimits> {
-    const { isPaused: _, ...limits } = await this.#run(checkCallOptions(options), readRules);
+    const { isPaused: _, ...limits } = await this.#run(
+      'limits',
+      checkCallOptions(options),
+      readRules,
+    );
     return limits;
   }
 
@@ -283,22 +298,30 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
           'delete only some jobs, list them with jobs(), and call remove() for each.',
       );
     }
-    await this.#run(checkCallOptions(options), ({ store, prefix }) => store.delete({ prefix }));
+    await this.#run('clear', checkCallOptions(options), ({ store, prefix }) =>
+      store.delete({ prefix }),
+    );
   }
 
-  #run<V>(bounds: CallLimitOptions, work: (jobStore: JobStore) => Promise<V>): Promise<V> {
-    return this.#callLimit.run((call) => work(this.#jobStore.boundTo(call)), bounds);
+  /** Runs a call that has no `tx` option. */
+  #run<V>(
+    name: string,
+    bounds: CallLimitOptions,
+    work: (jobStore: JobStore) => Promise<V>,
+  ): Promise<V> {
+    return withoutTransaction(this.#jobStore.traits, { method: `queue.${name}` }, () =>
+      this.#callLimit.run((call) => work(this.#jobStore.boundTo(call)), bounds),
+    );
+  }
+
+  /** Runs a call that takes the `tx` option. */
+  #within<V>(name: string, options: unknown, call: () => Promise<V>): Promise<V> {
+    return withinTransaction(this.#jobStore.traits, { method: `queue.${name}`, options }, call);
   }
 
   #add(jobs: readonly NewJob[], options: tables.CheckedAddMany): Promise<api.AddResult[]> {
     const { tx } = options;
-    return this.#write(tx, callLimitsOfAdd(options), (call) => this.#adder.add(jobs, tx, call));
-  }
-
-  /** Runs a call that takes the `tx` option. */
-  #write<V>(tx: unknown, bounds: CallLimitOptions, work: (call: Call) => Promise<V>): Promise<V> {
-    const run = (): Promise<V> => this.#callLimit.run(work, bounds);
-    return tx ? run() : outsideTransactions(this.#jobStore.traits, 'Pass { tx }', run);
+    return this.#callLimit.run((call) => this.#adder.add(jobs, tx, call), callLimitsOfAdd(options));
   }
 
   #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
@@ -328,14 +351,15 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
     decideIn: (jobStore: JobStore) => Decide,
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);
-    return this.#write(tx, bounds, async (call) => {
+    const run = async (call: Call): Promise<boolean> => {
       const { late } = this.#adder;
       // The edit could otherwise find no job, and a failed `add` would create it afterwards.
       if (!late.isEmpty) await late.settled(call.signal);
       const jobStore = this.#jobStore.boundTo(call);
       if (tx === undefined) return await edit(jobStore, id, decideIn(jobStore));
       return await editWithin({ tx, signal: call.signal }, jobStore, id, decideIn(jobStore));
-    });
+    };
+    return this.#callLimit.run(run, bounds);
   }
 }
 
@@ -346,10 +370,6 @@ async function isRunning(jobStore: JobStore, job?: StoredJob): Promise<boolean> 
 
 function callLimitsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): CallLimitOptions {
   return { timeoutMs: callTimeoutMs, signal };
-}
-
-async function awaitFirst(results: Promise<api.AddResult[]>): Promise<api.AddResult> {
-  return first(await results);
 }
 
 function first(results: readonly api.AddResult[]): api.AddResult {

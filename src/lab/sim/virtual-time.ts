@@ -5,7 +5,7 @@
  * Timers that are due at the same time fire in the order in which they were set, which keeps runs
  * deterministic.
  */
-import { type Clock, nextTick, type Timer } from '../../base/time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { DueHeap } from '../../base/time/due-heap.js';
 
 /**
@@ -96,14 +96,4 @@ export class LocalClock {
   trueMs(ms: number): number {
     return ms / this.#rate;
   }
-}
-
-/**
- * Resolves once all pending promise callbacks have run. This relies on Node.js draining the
- * microtask queue before it runs a `nextTick` callback.
- */
-export function untilSettled(): Promise<void> {
-  return new Promise((resolve) => {
-    nextTick(resolve);
-  });
 }

@@ -13,6 +13,7 @@
 
 import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
 import { Prng } from '../../base/prng.js';
+import { untilSettled } from '../../base/time/microtasks.js';
 import type { ReportedMembership } from '../../cluster/membership/member-list.js';
 import type { MemberChange } from '../../raft/index.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
@@ -30,7 +31,7 @@ import { type NodeWorld, SimNode } from './node.js';
 import { NodeRecorder } from './node-recorder.js';
 import { ProcessHost } from './process-host.js';
 import { nodeText, Trace } from './trace.js';
-import { untilSettled, VirtualTime } from './virtual-time.js';
+import { VirtualTime } from './virtual-time.js';
 import { type Endpoint, Wiring } from './wire.js';
 import type { WorldOptions } from './world-options.js';
 

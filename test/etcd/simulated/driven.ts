@@ -5,8 +5,9 @@
 
 import { Prng } from '../../../src/base/prng.js';
 import { nextTurn, sleep } from '../../../src/base/time/clock.js';
+import { untilSettled } from '../../../src/base/time/microtasks.js';
 import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
-import { untilSettled, VirtualTime } from '../../../src/lab/sim/virtual-time.js';
+import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
 import { type ClientSetup, SimulatedClient } from './client.js';
 import { SimulatedEtcd, type Weaknesses } from './etcd.js';
 

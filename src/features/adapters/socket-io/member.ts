@@ -11,6 +11,7 @@
  */
 
 import { RaftError } from '../../../base/errors.js';
+import { unscoped } from '../../../base/runtime/scope.js';
 import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../../base/time/clock.js';
 import type { OpenedStore } from '../namespace.js';
 import { MessageType } from './base.js';
@@ -87,7 +88,7 @@ export class Member {
     });
     this.#writer = new Writer(this.scope, this.#reader);
     this.scope.signal.addEventListener('abort', () => this.#abandon());
-    this.#running = this.#run(opening);
+    this.#running = unscoped(() => this.#run(opening));
     this.#gate = this.scope
       .until(() => this.#reader.servers.has(id), joinWaitMs)
       .then(() => {
@@ -180,7 +181,7 @@ export class Member {
       else request.fail(error);
     };
     const delayMs = error === undefined ? this.timeoutOf(fields.opts?.flags) : 0;
-    const timer = systemClock.setTimer(delayMs, end);
+    const timer = unscoped(() => systemClock.setTimer(delayMs, end));
     this.#requests.set(requestId, { request, timer });
   }
 
@@ -329,7 +330,7 @@ export class Member {
  */
 function callListener(run: () => void): void {
   try {
-    run();
+    unscoped(run);
   } catch (error) {
     throwLater(error);
   }

@@ -16,9 +16,11 @@
  *     over       the outcome is decided, and whatever the handler still does is ignored
  */
 
+import { refuseInTransaction } from '../../../api/call-context.js';
 import type { Value } from '../../../api/store.js';
 import { RaftError } from '../../../base/errors.js';
 import { checkOption, optionError } from '../../../base/options/options.js';
+import { currentScope, unscoped } from '../../../base/runtime/scope.js';
 import { assert } from '../../../raft/assert.js';
 import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.js';
 import { moved, reserve } from '../changes.js';
@@ -28,7 +30,7 @@ import { snoozeOption } from '../options.js';
 import { type JobRecord, without } from '../records.js';
 import { type AttemptEnding, recordAttemptEnd, recordAttemptStart } from '../simulation-hooks.js';
 import type { JobHandler } from '../types/index.js';
-import { type FinishOwner, FinishTransaction } from './finish.js';
+import { type FinishCall, type FinishOwner, FinishTransaction } from './finish.js';
 import type { IsolatedAttempt } from './isolation.js';
 import { type FinishCode, type JobControls, RunningJob } from './job.js';
 import {
@@ -196,7 +198,12 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner, Ended
     this.#abort(reason);
   }
 
-  async finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
+  finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
+    const caller = currentScope();
+    return unscoped(() => this.#finish({ code, options, caller }));
+  }
+
+  async #finish<R>(call: FinishCall<R>): Promise<R> {
     if (this.transaction?.running || this.transaction?.isDone) {
       throw optionError(
         'finish',
@@ -208,7 +215,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner, Ended
     if (this.#snoozeMs !== undefined) throw finishAndSnoozeError('finish');
     this.transaction ??= new FinishTransaction(this.parts, this);
     try {
-      return await this.transaction.run(code, options);
+      return await this.transaction.run(call);
     } catch (error) {
       if (this.#isKeyMissing) await this.handleMissingKey().catch(ignore);
       throw error;
@@ -223,7 +230,10 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner, Ended
     let done: Promise<void>;
     try {
       this.checkOwned('progress');
-      const written = this.#progressOf().report(value);
+      // During `finish`, the progress is not written on its own.
+      if (!this.transaction?.running)
+        refuseInTransaction(this.parts.jobStore.traits.client, 'job.progress');
+      const written = unscoped(() => this.#progressOf().report(value));
       if (written === undefined) return Promise.resolve();
       done = written.then(() => this.#controller?.signal.throwIfAborted());
     } catch (error) {

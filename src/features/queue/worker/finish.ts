@@ -17,12 +17,14 @@
  */
 
 import type { Transaction } from '../../../api/store.js';
+import { asJoined } from '../../../api/transactions/pending-calls.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { callback, checkOption } from '../../../base/options/options.js';
+import { runInScope, type Scope } from '../../../base/runtime/scope.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
 import { checkCallOptions } from '../../shared/arguments.js';
-import { settle } from '../../shared/transactions.js';
+import { pendingCallsOf } from '../../shared/transactions.js';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { timeIn } from '../keys.js';
@@ -53,6 +55,13 @@ interface FinishParts {
   readonly presence: Presence;
   readonly closing: AbortSignal;
   readonly callTimeoutMs: number | undefined;
+}
+
+/** A call of `job.finish`. Its transaction belongs to the scope of the `caller`. */
+export interface FinishCall<R> {
+  readonly code: FinishCode<R>;
+  readonly options: unknown;
+  readonly caller: Scope | undefined;
 }
 
 type CopiedResult = ReturnType<typeof withResult> & { readonly hasValue: boolean };
@@ -119,8 +128,8 @@ export class FinishTransaction {
     return this.isDone || this.#isCommitting || this.#isInDoubt;
   }
 
-  async run<R>(code: FinishCode<R>, options: unknown): Promise<R> {
-    const running = observedCall('job.finish', () => this.#transact(code, options)).then(
+  async run<R>(call: FinishCall<R>): Promise<R> {
+    const running = observedCall('job.finish', () => this.#transact(call)).then(
       (result) => {
         this.isDone = true;
         return result;
@@ -158,7 +167,7 @@ export class FinishTransaction {
    * Runs the transaction. If the store rejects it, retries it with fewer of the queue's own writes
    * or after waiting for space.
    */
-  async #transact<R>(code: FinishCode<R>, given: unknown): Promise<R> {
+  async #transact<R>({ code, options: given, caller }: FinishCall<R>): Promise<R> {
     checkOption(callback, 'finish', code);
     const { timeoutMs, signal } = checkCallOptions(given);
     const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
@@ -175,7 +184,8 @@ export class FinishTransaction {
       const options = { reserveBytes: mayGrow ? 2 * recordOverheadBytes : 0, ...limits } as object;
       try {
         const run = (tx: Transaction): Promise<R> => this.#complete(tx, code, keepsAloneKey);
-        const result = await this.#jobStore.store.transaction(run, options);
+        const { store } = this.#jobStore;
+        const result = await runInScope(caller, () => store.transaction(run, options));
         if (keepsAloneKey) void this.#owner.setAloneKey(false);
         return result;
       } catch (error) {
@@ -235,6 +245,19 @@ export class FinishTransaction {
    * the job's key, so the transaction commits only if nobody has taken the job away.
    */
   async #complete<R>(tx: Transaction, code: FinishCode<R>, keepsAloneKey = false): Promise<R> {
+    const writer = await asJoined(() => this.#removeJob(tx, keepsAloneKey));
+    const value = await code(tx);
+    const pending = pendingCallsOf(tx);
+    if (pending?.needsSettling) await pending.settle();
+    const { keepMs } = this.#owner.stored.record;
+    if (keepMs) await asJoined(() => this.#keepJob(tx, writer, { value, keepMs }));
+    this.#owner.checkOwned();
+    this.value = value;
+    this.#isCommitting = true;
+    return value;
+  }
+
+  async #removeJob(tx: Transaction, keepsAloneKey: boolean): Promise<JobWriter> {
     const [jobStore, owner] = [this.#jobStore, this.#owner];
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;
@@ -248,31 +271,34 @@ export class FinishTransaction {
     const writer = JobWriter.within(tx, jobStore);
     writer.change({ job, isCompleted: true, hasProgress, keepsAloneKey });
     writer.flush();
-    const value = await code(tx);
-    await settle(tx);
-    if (job.record.keepMs) {
-      // The user's code may have added another job with this id.
-      const hasId = (await tx.get(`${jobStore.prefix}id/${job.id}`)) === undefined;
-      const { record, rejection } = withResult(
-        jobStore,
-        owner.record,
-        value,
-        provisional.resultBytes,
-      );
-      const why = 'The worker died after job.finish(), before storing the result.';
-      const first = rejection
-        ? { ...record, error: shortenError(jobErrorOf(jobLostError(why))) }
-        : record;
-      const kept = this.#detail === 'whole' ? first : withoutResult(first);
-      const to = this.#fitted(job, { ...kept, worker: this.#presence.name });
-      const ttlMs = Math.max(job.record.keepMs, provisional.ttlMs);
-      this.#keys.add(writer.add(job.rank, { ...to, ttlMs }, hasId));
-      writer.flush();
-    }
-    owner.checkOwned();
-    this.value = value;
-    this.#isCommitting = true;
-    return value;
+    return writer;
+  }
+
+  /** Writes the provisional record of a kept job. */
+  async #keepJob(
+    tx: Transaction,
+    writer: JobWriter,
+    { value, keepMs }: { readonly value: unknown; readonly keepMs: number },
+  ): Promise<void> {
+    const [jobStore, owner] = [this.#jobStore, this.#owner];
+    const job = owner.stored;
+    // The user's code may have added another job with this id.
+    const hasId = (await tx.get(`${jobStore.prefix}id/${job.id}`)) === undefined;
+    const { record, rejection } = withResult(
+      jobStore,
+      owner.record,
+      value,
+      provisional.resultBytes,
+    );
+    const why = 'The worker died after job.finish(), before storing the result.';
+    const first = rejection
+      ? { ...record, error: shortenError(jobErrorOf(jobLostError(why))) }
+      : record;
+    const kept = this.#detail === 'whole' ? first : withoutResult(first);
+    const to = this.#fitted(job, { ...kept, worker: this.#presence.name });
+    const ttlMs = Math.max(keepMs, provisional.ttlMs);
+    this.#keys.add(writer.add(job.rank, { ...to, ttlMs }, hasId));
+    writer.flush();
   }
 
   /**

@@ -21,9 +21,12 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
-import { callClock } from '../../../api/bounds/call-limit.js';
+import { type CallLimitOptions, callClock } from '../../../api/bounds/call-limit.js';
+import { type Activity, enclosing } from '../../../api/call-context.js';
+import { orRejected } from '../../../api/store-errors.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
-import { checkOptions } from '../../../base/options/options.js';
+import { checkOptions, optionError } from '../../../base/options/options.js';
+import { Scope, unscoped } from '../../../base/runtime/scope.js';
 import { CallDeadline } from '../../../base/time/call-deadline.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { timedOut } from '../../../base/time/waiting.js';
@@ -81,14 +84,22 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   constructor(parts: WorkerParts) {
     super();
-    this.#parts = { ...parts, handler: inOwnContext(parts.handler) };
+    this.#parts = { ...parts, handler: inOwnContext(parts.handler, this) };
     this.#warnings = new Warnings(parts.jobStore.name);
     this.#ended = this.#run().finally(keepAlive());
     observer()?.methods(this, 'worker', ['close']);
   }
 
-  async close(options: CloseOptions = {}): Promise<void> {
-    const { signal, timeoutMs } = checkOptions(callOptions, options);
+  close(options: CloseOptions = {}): Promise<void> {
+    return orRejected(() => {
+      const bounds = checkOptions(callOptions, options);
+      const closed = unscoped(() => this.#close(bounds));
+      const isOwnHandler = enclosing().some((one) => one.kind === 'handler' && one.worker === this);
+      return isOwnHandler ? refusedWait() : closed;
+    });
+  }
+
+  async #close({ signal, timeoutMs }: CallLimitOptions): Promise<void> {
     this.#closing.abort(new RaftError('RAFT_STOPPED', 'The queue worker was closed.'));
     using _ = new CallDeadline({
       clock: callClock,
@@ -244,12 +255,35 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
  * call. Otherwise a job would inherit the context of the previous job, whose completion triggered
  * its claim.
  */
-function inOwnContext(handler: JobHandler): JobHandler {
+function inOwnContext(handler: JobHandler, worker: object): JobHandler {
   const origin = new AsyncResource('BalsaWorker');
+  const activity: Activity = { kind: 'handler', worker };
+  const run: JobHandler = async (job) => {
+    const scope = new Scope(activity, undefined);
+    try {
+      return await scope.run(handler, job);
+    } finally {
+      scope.end();
+    }
+  };
   return (job) =>
     origin.runInAsyncScope(() =>
-      new AsyncResource('BalsaJob').runInAsyncScope(handler, undefined, job),
+      new AsyncResource('BalsaJob').runInAsyncScope(run, undefined, job),
     );
+}
+
+/** A handler may close its worker without waiting, so the rejection counts as handled. */
+function refusedWait(): Promise<never> {
+  const refusal = Promise.reject(
+    optionError(
+      'close',
+      'A handler cannot wait for its own worker to close, because the worker waits for the ' +
+        'handler. The worker is closing. Write void worker.close(), or to continue afterwards, ' +
+        'void outside(() => worker.close()).then(…).',
+    ),
+  );
+  refusal.catch(() => undefined);
+  return refusal;
 }
 
 /** Resolves when any of the signals aborts, and then removes its listeners from the others. */

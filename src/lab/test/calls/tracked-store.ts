@@ -15,6 +15,7 @@ import { lateWritesOf } from '../../../api/late-writes.js';
 import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/store-errors.js';
 import { isPlain } from '../../../base/options/fields.js';
+import { currentScope, runInScope } from '../../../base/runtime/scope.js';
 import { bindMethods } from '../../../client/bound-methods.js';
 import type { Client } from '../../../client/client.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
@@ -140,9 +141,11 @@ class TrackedStore {
         const call = hasOwnArguments ? made : this.#withTtl(made);
         const caller = callSiteOf(entry);
         const site = caller.isDirect ? caller : (origin ?? caller);
+        // A fault may delay the call, which must still be refused or fenced as its caller's.
+        const scope = currentScope();
         const tracked = this.#tracker.track(call, site, (args) => {
           const result = this.#as({ isInside: true }, () =>
-            original(...(hasOwnArguments ? given : args)),
+            runInScope(scope, () => original(...(hasOwnArguments ? given : args))),
           );
           return this.#finish(call, site, result as Promise<unknown>);
         });
@@ -189,7 +192,7 @@ class TrackedStore {
       steps.length = 0;
       // Give the callback a wrapped copy, so that the store's own calls on the transaction, such as
       // those for `once`, are not recorded.
-      const tx: Methods = Object.defineProperty({}, 'work', { value: own['work'] });
+      const tx: Methods = Object.defineProperty({}, 'pending', { value: own['pending'] });
       for (const name of [...stepCalls, 'info']) if (own[name]) tx[name] = own[name].bind(own);
       this.#recordSteps(tx, steps);
       return this.#as({ isInside: false }, () => code(tx));

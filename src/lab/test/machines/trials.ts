@@ -11,8 +11,9 @@
  * commands that are applied again at the end. `replay.event` is the sentence that an error message
  * uses to say what was done to the subject.
  */
+
+import { untilSettled } from '../../../base/time/microtasks.js';
 import { firstWallClockMs } from '../../sim/process-host.js';
-import { untilSettled } from '../../sim/virtual-time.js';
 import { framesText, userFramesOf } from '../calls/call-site.js';
 import { compareReplies, compareSnapshots } from './compare.js';
 import { dayMs, type Input, yearMs } from './environment.js';

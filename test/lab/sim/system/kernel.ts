@@ -7,7 +7,8 @@
  */
 import { dirname } from 'node:path/posix';
 import type { Prng } from '../../../../src/base/prng.js';
-import { untilSettled, type VirtualTime } from '../../../../src/lab/sim/virtual-time.js';
+import { untilSettled } from '../../../../src/base/time/microtasks.js';
+import type { VirtualTime } from '../../../../src/lab/sim/virtual-time.js';
 import {
   type Kernel,
   type ProcessOptions,
