@@ -118,8 +118,8 @@ export interface WriteName {
   readonly session: string;
   /**
    * The number of this write within a sequence of writes that you name with `session`. A retry with
-   * the same `session` and `serial` is not applied again. Use the numbers in roughly ascending
-   * order. An integer > 0.
+   * the same `session` and `serial` is not applied again, and a different write rejects with
+   * `RAFT_INVALID_OPTION`. Use the numbers in roughly ascending order. An integer > 0.
    */
   readonly serial: number;
 }

@@ -18,6 +18,8 @@ import type { Routes } from './routing/routes.js';
 /** The options of a write. `once` selects a named session and a serial number in it. */
 export interface CommitCall extends CheckedCall, Reserve {
   readonly once?: WriteName | undefined;
+  /** See `BatchOptions.identity`. */
+  readonly identity?: Uint8Array;
 }
 
 type BatchCall = CommitCall & Partial<ReadCall> & CallStart;
@@ -56,6 +58,7 @@ export class BatchOptionsResolver {
       signal,
       consistency,
       serial: once?.serial,
+      identity: once && call.identity,
       sinceMs,
     };
   }

@@ -10,6 +10,7 @@ import { codecs } from '../api/codec.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import { rejectSoon } from '../api/store-errors.js';
 import { IdempotentCall } from '../api/writes/once.js';
+import { hashesOfCommand } from '../api/writes/write-hashes.js';
 import { RaftError } from '../base/errors.js';
 import { describe, nameAdvice, optionError } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
@@ -20,6 +21,7 @@ import { submitResultOf } from './batches/machine-results.js';
 import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
 import { idempotentCommand } from './writes/idempotent-command.js';
+import { identityOf } from './writes/identity.js';
 
 /**
  * What a `MachineClient` needs from the store client that owns it. `writeOptions` and
@@ -56,11 +58,15 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
           'command instead, and check it in the state machine.',
       );
     }
-    if (!isOnceKey(once)) return send(command, { timeoutMs, signal, node, once });
+    if (once === undefined) return send(command, { timeoutMs, signal, node });
+    const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
+    if (!isOnceKey(once)) {
+      const identity = identityOf(`submit ${name}`, hashesOfCommand(bytes));
+      return send(new EncodedValue(bytes), { timeoutMs, signal, node, once, identity });
+    }
     const call = { timeoutMs, signal, node };
     // This is how long the nodes remember the idempotency key (`once`). 0 selects their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
-    const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
     const use = new IdempotentCall({ ...once, ttlMs }, { method: 'submit', command: bytes });
     const commit = idempotentCommand(core, name, new EncodedValue(bytes), use);
     const sent = writes.addCommit<CommandResponse>(caller.writeOptions(call), commit);

@@ -17,6 +17,8 @@ import {
   batchField,
   batchHeaderBytes,
   commandFlag,
+  firstFlagsOffset,
+  identityBytes,
   lastOpOf,
   op,
   roundUp,
@@ -122,6 +124,14 @@ export class BatchReader {
    */
   get reserveBytes(): number | undefined {
     return this.argumentsEnd - this.valueEnd >= 16 ? this.argument(1) : undefined;
+  }
+
+  /** The identity at the end of the current write batch, if it has one. */
+  get identity(): Buffer | undefined {
+    const { bytes, batchStart, batchEnd } = this;
+    const flags = this.count > 0 ? (bytes[batchStart + firstFlagsOffset] as number) : 0;
+    if ((flags & commandFlag.hasIdentity) === 0) return undefined;
+    return bytes.subarray(batchEnd - identityBytes, batchEnd);
   }
 
   /** Restores a position that was saved from `place` and `commandsLeft`. */

@@ -11,6 +11,7 @@ import { bugError, RaftError } from '../base/errors.js';
 import { checkOption, integer, invalidValue, optionError } from '../base/options/options.js';
 import { viewOf } from './bytes.js';
 import {
+  appendIdentity,
   type BatchStamp,
   batchField,
   batchHeaderBytes,
@@ -257,9 +258,10 @@ export class BatchWriter {
    * Writes the batch header and returns the offset just past the batch. The header can be rewritten
    * later with `stampBatch`.
    */
-  finish(stamp: BatchStamp): number {
-    const end = this.#start + this.byteLength;
+  finish(stamp: BatchStamp, identity?: Uint8Array): number {
+    let end = this.#start + this.byteLength;
     if (this.#at < end) this.#view.setUint32(this.#at, 0);
+    if (identity) end = appendIdentity(this.#bytes, this.#start, end, identity);
     this.#view.setUint32(this.#start + batchField.byteLength, end - this.#start, true);
     this.#view.setUint32(this.#start + batchField.count, this.#count, true);
     stampBatch(this.#view, this.#start, stamp);

@@ -27,12 +27,17 @@
  * has the serial number `firstSerial + i`. `lowestSerial` is the lowest one for which the client
  * still awaits a response, so the session can forget all lower ones.
  *
+ * If the application chose the serial number, the batch ends with the _identity_ of its write, a hash
+ * that the nodes copy into the response. A client that gets a cached response can then tell whether
+ * it belongs to the same write.
+ *
  * The leader writes its timestamp to `timeMs` when it appends the batch to its log. Until then,
  * that field identifies the batch that this one must follow (`BatchStamp`).
  */
 
 export const batchHeaderBytes = 40;
 export const batchAlignment = 8;
+export const identityBytes = 16;
 
 /** The byte offsets of the fields in a batch header. */
 export const batchField = {
@@ -287,6 +292,8 @@ export const commandFlag = {
   isReverse: 32,
   /** page: omit the values. */
   isKeysOnly: 64,
+  /** On the first command of a write batch: the batch ends with an identity. Since data format 9. */
+  hasIdentity: 64,
   /** On the first command of a write batch: the client supports the `deferred` outcome. */
   mayDefer: 128,
   /** page: return only the number of keys. */
@@ -328,6 +335,22 @@ export function stampBatch(view: DataView, start: number, stamp: BatchStamp): vo
 
 /** The offset of the first command's flags within a batch. */
 export const firstFlagsOffset: number = batchHeaderBytes + 1;
+
+/**
+ * Appends an identity to the padded commands of a batch, for which `bytes` must have space. Returns
+ * the new end, which the caller writes to the header.
+ */
+export function appendIdentity(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  identity: Uint8Array,
+): number {
+  const flagsAt = start + firstFlagsOffset;
+  bytes.writeUInt8(bytes.readUInt8(flagsAt) | commandFlag.hasIdentity, flagsAt);
+  bytes.set(identity, end);
+  return end + identityBytes;
+}
 
 export function roundUp(byteLength: number, alignment: 4 | 8): number {
   return (byteLength + alignment - 1) & -alignment;

@@ -16,6 +16,9 @@
  * If there are outcomes for only the first calls of a batch, the remaining calls were not applied
  * and the client resends them.
  *
+ * If the batch has an identity (`command.ts`), a copy of it follows the outcomes, which are then never
+ * omitted.
+ *
  * For writes, `index` is the batch's log index and `revision` is the store's revision before the
  * batch. Each write that changes the store takes the next revision (`outcome.ts`). For reads, both
  * fields describe the state that was read.
@@ -28,7 +31,7 @@
 import { bugError, RaftError } from '../base/errors.js';
 import { type ByteRange, copyBytes, viewOf } from './bytes.js';
 import { causeIn, causeMark, encodeCause } from './causes.js';
-import { roundUp } from './command.js';
+import { identityBytes, roundUp } from './command.js';
 import { type Outcome, outcome } from './outcome.js';
 
 const headerBytes = 24;
@@ -169,6 +172,15 @@ export class ResponseWriter {
     this.#view.setUint32(place, code, true);
   }
 
+  /** Adds the identity of the batch, after its last outcome. */
+  addIdentity(identity: Uint8Array): void {
+    if (this.#isPlain) this.#writeCountedOutcomes();
+    const end = this.#at + identityBytes;
+    if (end > this.#bytes.length) this.#grow(end);
+    this.#bytes.set(identity, this.#at);
+    this.#at = end;
+  }
+
   /** Completes the response and returns its bytes, which are valid until the next `begin`. */
   finish(index: number, revision: number): ByteRange {
     const view = this.#view;
@@ -300,6 +312,19 @@ export class ResponseReader {
   /** The length of the whole response. Valid only before the first call to `next`. */
   get byteLength(): number {
     return this.#end - this.#at + headerBytes;
+  }
+
+  /**
+   * The identity of the write that got this response, if it had one. Valid only before the first
+   * call to `next`.
+   */
+  get identity(): Buffer | undefined {
+    let at = this.#at;
+    for (let left = this.count; left > 0 && at < this.#end; left -= 1) {
+      const byteLength = this.#view.getUint32(at + 4, true);
+      at += outcomeBytes + (byteLength === noValue ? 0 : roundUp(byteLength, 8));
+    }
+    return at + identityBytes === this.#end ? this.bytes.subarray(at, this.#end) : undefined;
   }
 
   /** The hint text that follows the response. Usually empty. */

@@ -19,6 +19,7 @@ import { BatchReader } from '../protocol/batch-reader.js';
 import { BatchWriter } from '../protocol/batch-writer.js';
 import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
 import {
+  appendIdentity,
   batchField,
   batchHeaderBytes,
   commandFlag,
@@ -242,7 +243,8 @@ function withoutAdditions(reader: BatchReader, filterOptions: FilterOptions): By
   // even if that command was replaced.
   const mayDefer = reader.bytes.readUInt8(firstFlagsOffset) & commandFlag.mayDefer;
   bytes.writeUInt8(bytes.readUInt8(firstFlagsOffset) | mayDefer, firstFlagsOffset);
-  const end = roundUp(at, 8);
+  const { identity } = reader;
+  const end = identity ? appendIdentity(bytes, 0, roundUp(at, 8), identity) : roundUp(at, 8);
   bytes.writeUInt32LE(end, batchField.byteLength);
   return { bytes, start: 0, end };
 }

@@ -185,6 +185,7 @@ export class EntryApplier {
     const { time } = state;
     entry.stage = 'open';
     state.hasRejectedAsFull = false;
+    state.hasLostLock = false;
     entry.commands += batch.count;
     batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || currentRules;
     trackReserve(state, batch);
@@ -250,11 +251,16 @@ export class EntryApplier {
     meter?.dropExcess();
     const applied = meter ? this.#response.count : count;
     if (meter && applied === 0) this.#response.push(outcome.deferred);
+    const { identity } = batch;
+    if (identity) this.#response.addIdentity(identity);
     const response = copyOf(this.#response.finish(entry.index, entry.revision));
     this.causes = this.#response.causes;
     if (session && this.causes) this.#recentCauses.keep(batch, this.causes);
-    // An empty batch has no serial number under which to cache its response.
-    if (session && count > 0) this.#state.sessions.keep(session, firstSerial, response);
+    // An empty batch has no serial number under which to cache its response. A write that lost its
+    // lock leaves the application's serial number free for a retry under another lock. Its own
+    // duplicates fail in the same way, because a fencing token is never granted again.
+    const usesSerial = count > 0 && !(identity && this.#state.hasLostLock);
+    if (session && usesSerial) this.#state.sessions.keep(session, firstSerial, response);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
     if (
       entry.markerPolicy === 'always' ||

@@ -42,6 +42,8 @@ export interface State {
   readonly budget: Budget;
   /** Whether a command of the current batch was rejected with `outcome.full`. Not replicated. */
   hasRejectedAsFull?: boolean;
+  /** Whether a commit of the current batch failed because of a lock guard. Not replicated. */
+  hasLostLock?: boolean;
   /** The run before the current one, if this node has applied its end. Not replicated. */
   lastRun?: EndedRun | undefined;
 }

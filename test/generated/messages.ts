@@ -5,7 +5,8 @@
 export const messages = {
   futureRevision: /^[Rr]evision \d+ does not exist yet/,
   lockOnMachine: /^submit\(\) does not support the 'lock' option|^lock/,
-  otherCommand: /a different fingerprint|different arguments|another fingerprint/,
+  otherCommand:
+    /already used for a different write|a different fingerprint|different arguments|another fingerprint/,
   serialGivenUp: /settle\(\) cancelled an earlier attempt|given this write up/,
   resultLost: /its result (?:is too large to return|cannot be returned|is lost)/,
   /** Captures the id of the command for which the journal machine threw. */

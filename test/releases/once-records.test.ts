@@ -25,7 +25,6 @@ const calls = {
   delete: (store, once) => store.delete('b', { once }),
   'range delete': (store, once) => store.delete({ gte: 'c' }, { once }),
   deleteMany: (store, once) => store.deleteMany(['a', 'b'], { once }),
-  transaction: (store, once) => store.transaction(() => 'paid', { once }),
 };
 
 test.serial('each kind of write stores the same idempotency record as release 0.3.0', async (t) => {
@@ -63,4 +62,13 @@ test('a retry of an atomic write that 0.3.0 recorded returns the recorded result
 
   t.true((await retry.commit({ once: 'old' })).succeeded);
   t.false(await store.has('a'));
+});
+
+test('a transaction that was recorded without a fingerprint is not run again', async (t) => {
+  await using store = await createCluster({ threads: 0 });
+  await store.set(recordKeyOf('old'), Buffer.from(records.transaction, 'base64'));
+
+  const once = { key: 'old', fingerprint: { amount: 30 } };
+
+  t.is(await store.transaction(() => t.fail(), { once }), 'paid');
 });

@@ -66,7 +66,7 @@ function keyOf(operation: StoreOperation): Uint8Array {
 }
 
 /**
- * Returns the parts of a write that are hashed to compare calls. The numbers 1 to 5 tag the kinds
+ * Returns the parts of a write that are hashed to compare calls. The numbers 1 to 6 tag the kinds
  * of operation. TTLs and leases are omitted, because a restarted application has a different lease
  * and less time left.
  */
@@ -81,6 +81,7 @@ function argumentsOf({ operations, codec }: EncodedWrite): (Uint8Array | number 
     else if (one.kind === 'increment') parts.push(3, one.key, one.by);
     else if (one.kind === 'delete') parts.push(4, one.span.start, one.span.end);
     else if (one.kind === 'present') parts.push(5, one.key);
+    else if (one.kind === 'move') parts.push(6, one.from, one.to, one.limit);
     else if (one.kind === 'expire') parts.push(one.key);
   }
   const [first] = operations;

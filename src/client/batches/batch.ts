@@ -44,6 +44,8 @@ export interface BatchOptions {
   readonly consistency: Consistency;
   /** The serial number that the caller chose for a write in a named session. */
   readonly serial?: number | undefined;
+  /** The hash of that write, which tells a retry from a different write with the same number. */
+  readonly identity?: Uint8Array | undefined;
   /**
    * The start time of a call that consists of several requests. `timeoutMs` is measured from this
    * time.
@@ -80,6 +82,11 @@ export interface CommitCallState {
    * the call rejects with.
    */
   resultOf(answers: readonly CommandResponse[]): WriteResult;
+  /**
+   * Prepares for the cached response to an attempt that had other locks, and therefore a different
+   * number of commands. Returns false if the commit cannot have that number.
+   */
+  adaptTo?(commands: number): boolean;
 }
 
 /**

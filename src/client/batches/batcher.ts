@@ -251,7 +251,7 @@ export class Batcher {
       return;
     }
     batch.commands = this.#writer.count;
-    batch.byteLength = this.#writer.finish(unstamped);
+    batch.byteLength = this.#writer.finish(unstamped, batch.options.identity);
     if (batch.options.isRead) writeReadHeader(batch);
     // The writer would otherwise keep the buffer of a large batch alive.
     if (batch.memory.length > this.#requests.bounds.pooledBytes) this.#writer.reset(idle);
@@ -312,7 +312,8 @@ export class Batcher {
   #begin(options: BatchOptions, memory: Buffer): void {
     const sinceMs = options.sinceMs ?? this.#requests.clock.nowMs();
     this.#batch = new Batch(options, memory, sinceMs + options.timeoutMs);
-    this.#writer.reset(memory, this.#start, Math.min(memory.length, this.#bodyBytesMax));
+    const end = Math.min(memory.length, this.#bodyBytesMax) - (options.identity?.length ?? 0);
+    this.#writer.reset(memory, this.#start, end);
     this.#whenTickEnds(this.seal);
   }
 

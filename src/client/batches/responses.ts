@@ -11,6 +11,7 @@
 import { type Codec, codecs } from '../../api/codec.js';
 import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
+import { mayBeRetry } from '../../api/writes/write-hashes.js';
 import { RaftError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
@@ -70,12 +71,16 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
   if (batch.codes[0] === op.claim) {
     // A settlement claim (`settlement.ts`) asks about another batch. If that batch was applied,
     // these are its outcomes.
-    if (reader.next()) batch.resolves[0]?.(responsesOf(reader));
+    const isOfOther = hasOtherIdentity(batch, reader);
+    if (reader.next()) batch.resolves[0]?.(isOfOther ? [] : responsesOf(reader));
     return true;
   }
   // The caller chose the serial number, and the response belongs to another request that used the
   // same number: a different write, or an `error.settle()` that cancelled this one.
-  if (reader.count !== batch.commands && batch.options.serial !== undefined) {
+  if (
+    batch.options.serial !== undefined &&
+    (hasOtherIdentity(batch, reader) || !adaptTo(batch, reader.count))
+  ) {
     reader.next();
     batch.rejects[0]?.(reader.outcome === outcome.claimed ? abandonedBySettle() : serialReused());
     return true;
@@ -110,6 +115,19 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
   }
   reader.revision = revision;
   return true;
+}
+
+/** Whether a response is for a different write. One from before data format 9 has no identity. */
+function hasOtherIdentity({ options }: Batch, reader: ResponseReader): boolean {
+  const first = options.identity && reader.identity;
+  return (
+    first !== undefined && !mayBeRetry({ parts: first }, { parts: options.identity as Uint8Array })
+  );
+}
+
+/** Whether the call of a batch with a caller-chosen serial number can have `count` outcomes. */
+export function adaptTo({ commands, commits }: Batch, count: number): boolean {
+  return count === commands || commits?.[0]?.adaptTo?.(count) === true;
 }
 
 /** Settles a successful `submit`, decoding its result without copying the bytes first. */

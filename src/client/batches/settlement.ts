@@ -16,7 +16,7 @@ import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';
 import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
-import type { DecodedResponse } from './responses.js';
+import { adaptTo, type DecodedResponse } from './responses.js';
 
 /** The functions that settlement needs from the client. `Requests` provides them. */
 export interface ClaimSender {
@@ -72,13 +72,12 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
     throw sessionExpired(batch);
   }
-  // The response has no outcome for this call: either the claim arrived first, or the nodes
-  // deferred the batch before reaching the call.
+  // The response has no outcome for this call: the claim arrived first, the nodes deferred the
+  // batch before reaching the call, or a different write has used its serial number.
   if (first >= responses.length) return { done: false, revision: undefined };
   const commit = batch.commits?.[at];
-  // If the caller chose the serial number, the response may belong to a different write that used
-  // the same number.
-  const isOwn = responses.length === batch.commands || batch.options.serial === undefined;
+  // If the caller chose the serial number, the response may belong to an attempt with other locks.
+  const isOwn = batch.options.serial === undefined || adaptTo(batch, responses.length);
   if (commit && isOwn && resultOutcomes.has(code)) {
     const result = tryOrUndefined(() =>
       commit.resultOf(responses.slice(first, first + commit.commands)),

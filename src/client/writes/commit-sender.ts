@@ -22,6 +22,7 @@ import {
   recordsFailure,
   type WriteMethod,
 } from '../../api/writes/write.js';
+import { hashesOfWrite } from '../../api/writes/write-hashes.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, batchHeaderBytes, existingRevision, op } from '../../protocol/command.js';
 import { codecNames, onceFlags } from '../../protocol/once-record.js';
@@ -31,6 +32,7 @@ import type { CommitCall } from '../batch-options.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { CommandEncoder } from '../command-encoder.js';
 import type { ClientCore } from '../core.js';
+import { identityOf } from './identity.js';
 import { SentCommit } from './sent-commit.js';
 
 /** The maximum size of a command, excluding its key, its value and its expected value. */
@@ -60,18 +62,30 @@ export class CommitSender {
    */
   send(write: CalledWrite): Promise<Outcome> {
     const { call, use } = write;
-    const own = use ? withoutOnce(call) : (call as CommitCall);
+    const own = use ? withoutOnce(call) : this.#withIdentity(write);
     const code = codeOfOne(write);
-    if (code !== undefined) return this.#sendOne(code, write, own);
+    if (code !== undefined && call.lock === undefined) return this.#sendOne(code, write, own);
     if (call.lock === undefined) return this.#sendAll(write, own);
-    return this.#sendAll({ ...write, operations: [...fencesOf(call), ...write.operations] }, own);
+    const operations = [...fencesOf(call), ...write.operations];
+    return this.#sendAll({ ...write, operations }, own, { mayBeSingle: code !== undefined });
+  }
+
+  /** Adds the write's identity to its call, if the caller chose its serial number. */
+  #withIdentity({ method, operations, call }: CalledWrite): CommitCall {
+    if (call.once === undefined) return call as CommitCall;
+    const hashes = hashesOfWrite({ method, operations, codec: this.#core.engine.codec });
+    return { ...(call as CommitCall), identity: identityOf(method, hashes) };
   }
 
   /**
    * Sends a commit in the general, multi-command form, with exactly the given guards and
    * operations.
    */
-  #sendAll(write: Omit<CalledWrite, 'call'>, call: CommitCall): Promise<Outcome> {
+  #sendAll(
+    write: Omit<CalledWrite, 'call'>,
+    call: CommitCall,
+    form?: Pick<SentCommit, 'mayBeSingle'>,
+  ): Promise<Outcome> {
     const { method, operations, use } = write;
     if (operations.length === 0 && !use) {
       return this.#client
@@ -82,7 +96,7 @@ export class CommitSender {
     const options = this.#client.optionsOf(call);
     const record = use?.storedSuccess(engine.codec, engine.valueBytesMax);
     const parts = operations.length + (use ? 1 : 0);
-    let byteLength = batchHeaderBytes + 2 * commandBytesMax;
+    let byteLength = batchHeaderBytes + 2 * commandBytesMax + (call.identity?.length ?? 0);
     byteLength += (use?.once.key.length ?? 0) + (record?.length ?? 0);
     let values = 0;
     for (const one of operations) {
@@ -107,6 +121,7 @@ export class CommitSender {
       operations.every((one) => add(writer, one)) &&
       (!use || this.#addOnce(writer, use, method, record as Uint8Array));
     const sent = new SentCommit(write, 1 + parts, engine);
+    if (form) sent.mayBeSingle = form.mayBeSingle;
     return writes.addCommit(options, {
       code: op.atomic,
       encode,
@@ -238,13 +253,13 @@ function withoutOnce({ timeoutMs, signal, node, reserveBytes }: WriteCall & Rese
 }
 
 /**
- * Returns the `op` code if the whole write can be sent as a single command. A retry in a named
- * session must have as many commands as the original call, so this mapping must not change for
- * writes that earlier releases support.
+ * Returns the `op` code if the write, without its locks, can be sent as a single command. A retry
+ * in a named session must understand the response to the original call, so this mapping must not
+ * change for writes that earlier releases support.
  */
-function codeOfOne({ method, operations, call, use }: CalledWrite): number | undefined {
+function codeOfOne({ method, operations, use }: CalledWrite): number | undefined {
   const last = operations.at(-1);
-  if (use || call.lock || last === undefined) return undefined;
+  if (use || last === undefined) return undefined;
   switch (method) {
     case 'set':
       if (operations[0]?.kind === 'present') return undefined;

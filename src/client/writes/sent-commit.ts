@@ -15,7 +15,7 @@ import type { CalledWrite } from '../../api/writes/called-write.js';
 import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
-import { type RaftError, tryOrUndefined } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
 import type { ResponseReader } from '../../protocol/response.js';
@@ -25,8 +25,12 @@ import { type DecodedResponse, entriesOf, mismatchedEntry } from '../batches/res
 type ErrorFactory = () => RaftError;
 
 export class SentCommit implements CommitCallState {
-  readonly commands: number;
+  commands: number;
   readonly hasMove: boolean;
+  /** Whether the write is sent as a single command if it has no locks. */
+  mayBeSingle = false;
+  /** The number of guards and operations, apart from the lock guards. */
+  #unfencedCount = 0;
   readonly #method: WriteMethod;
   /** Set if the write has an idempotency key (`once`). */
   readonly #use: IdempotentCall | undefined;
@@ -51,11 +55,25 @@ export class SentCommit implements CommitCallState {
     this.#use = write.use;
     this.#codec = codec;
     for (let at = 0; at < operations.length; at += 1) {
-      const rejection = rejectionOf(operations[at] as StoreOperation);
+      const operation = operations[at] as StoreOperation;
+      if (operation.kind !== 'lock') this.#unfencedCount += 1;
+      const rejection = rejectionOf(operation);
       if (rejection === undefined) continue;
       this.#rejections ??= new Array(operations.length);
       this.#rejections[at] = rejection;
     }
+  }
+
+  adaptTo(commands: number): boolean {
+    const count = this.#unfencedCount;
+    const locks = commands === 1 ? 0 : commands - 1 - count;
+    if (commands === 1 ? !this.mayBeSingle : locks < 0) return false;
+    const own = this.#rejections;
+    this.#rejections = Array.from({ length: locks + count }, (_, at) =>
+      at < locks ? earlierLockLost : own?.at(at - locks - count),
+    );
+    this.commands = commands;
+    return true;
   }
 
   /**
@@ -155,4 +173,11 @@ function rejectionOf(operation: StoreOperation): ErrorFactory | undefined {
 
 function notANumberAt(key: Uint8Array): RaftError {
   return notANumber(keyText(key));
+}
+
+function earlierLockLost(): RaftError {
+  const message =
+    'An earlier attempt with the same session and serial number was not applied, because its lock ' +
+    "was no longer held. Retry the write with a new serial number in 'once'.";
+  return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }

@@ -8,21 +8,24 @@
  * A call with `tx` writes its jobs into that transaction. Other calls are split into chunks that
  * fit into one commit, and concurrent calls share commits (group commit). Only one commit is in
  * flight at a time, which preserves the order of the calls.
+ *
+ * A job with an id is not added while another job has that id, unless that job has failed. The failed
+ * job then gets a generated id in the same commit.
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { type LateWrites, lateWritesOf } from '../../api/late-writes.js';
-import type { AtomicResult, Transaction } from '../../api/store.js';
+import type { AtomicResult, StoreEntry, Transaction } from '../../api/store.js';
 import { failureOf, settledBy } from '../../api/write-outcome.js';
 import { isRaftError, RaftError, type Settled } from '../../base/errors.js';
 import { allSettled } from '../../base/runtime/promises.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { newToken } from '../shared/ambient.js';
 import { checkSameStore } from '../shared/arguments.js';
-import { CommitCapacity, noReserve } from './changes.js';
+import { CommitCapacity, noReserve, renamed } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
-import type { JobStore } from './job-store.js';
+import type { Check, JobStore, StoredJob } from './job-store.js';
 import { candidatePathsOf, generatedId, RankSequence, successorPath } from './keys.js';
 import type { JobRecord, SizedBody } from './records.js';
 import type { AddResult } from './types/index.js';
@@ -53,6 +56,8 @@ interface PendingChunk extends Chunk {
    * were added before the call, so these jobs must use a later one.
    */
   readonly staleReads: number;
+  /** The failed job that the last attempt found under the chunk's id, and its `id/ID` key. */
+  failed?: { readonly job: StoredJob | undefined; readonly pointer: Check } | undefined;
   readonly resolve: (results: AddResult[]) => void;
   readonly reject: (reason: unknown) => void;
 }
@@ -100,7 +105,8 @@ export class Adder {
   }
 
   async #addUnlessFound(id: string, jobs: readonly NewJob[], call: Call): Promise<AddResult[]> {
-    if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
+    const found = await this.#jobStore.boundTo(call).find(id);
+    if (found && found.state !== 'failed') return [{ id, added: false }];
     return await this.#enqueue(jobs, call);
   }
 
@@ -303,36 +309,74 @@ export class Adder {
   /**
    * Commits the chunks and resolves their calls. If an id is already in use, the whole commit
    * fails: that call resolves with `added: false`, and the other chunks are returned to be sent
-   * again.
+   * again. So is a chunk whose id belongs to a failed job, and any that no longer fit as a result.
    */
   async #commit(chunks: readonly PendingChunk[], position: number): Promise<PendingChunk[]> {
     const calls = chunks.filter(({ signal }) => !signal?.aborted);
     if (calls.length === 0) return [];
+    const later = calls.splice(this.#countThatFit(calls));
     const { store, prefix } = this.#jobStore;
     const write = store.atomic();
     const writer = new JobWriter(this.#jobStore, write);
     const ids = new Set<string>();
-    const results = calls.map(({ jobs }) => {
+    const failedJobs: Check[] = [];
+    const results = calls.map(({ jobs, failed }) => {
       const id = jobs[0]?.fields.id;
       if (id !== undefined && ids.has(id)) return [{ id, added: false }];
       if (id !== undefined) {
         ids.add(id);
-        write.check({ key: `${prefix}id/${id}` }).check({ key: prefix + successorPath + id });
+        write.check(failed?.pointer ?? { key: `${prefix}id/${id}` });
+        write.check({ key: prefix + successorPath + id });
+      }
+      if (failed?.job) {
+        failedJobs.push(failed.job);
+        writer.rename(failed.job);
       }
       return jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     });
+    for (const job of failedJobs) write.check(job);
     writer.flush();
     this.#committing = write.commit();
     const { succeeded, entries = [] } = await this.#committing;
+    if (succeeded) {
+      for (const [at, { resolve }] of calls.entries()) resolve(results[at] as AddResult[]);
+      return later;
+    }
     // A failed commit returns the current entry of each checked key, and each id has two checks.
-    const taken = new Set([...ids].filter((_, at) => entries[2 * at] ?? entries[2 * at + 1]));
-    return calls.filter(({ jobs, resolve }, at) => {
-      const id = jobs[0]?.fields.id;
-      if (succeeded) resolve(results[at] as AddResult[]);
-      else if (id !== undefined && taken.has(id)) resolve([{ id, added: false }]);
-      else return true;
-      return false;
+    const found = new Map([...ids].map((id, at) => [id, entries.slice(2 * at, 2 * at + 2)]));
+    const isDone = await Promise.all(calls.map((chunk) => this.#settleIfTaken(chunk, found)));
+    return [...calls.filter((_, at) => !isDone[at]), ...later];
+  }
+
+  /** Renaming a failed job takes two more writes than `#takeCalls` has allowed for. */
+  #countThatFit(calls: readonly PendingChunk[]): number {
+    if (!calls.some(({ failed }) => failed?.job)) return calls.length;
+    const capacity = new CommitCapacity(this.#jobStore);
+    const count = calls.findIndex(({ operations, bytes, failed }) => {
+      if (!failed?.job) return !capacity.take(operations, bytes);
+      const more = this.#jobStore.records.sizeOf(failed.job.record) + jobOverheadBytes;
+      return !capacity.take(operations + 2, bytes + more);
     });
+    return count < 0 ? calls.length : count;
+  }
+
+  /**
+   * Resolves a chunk with `added: false` if its id is in use, and returns whether it did. `found`
+   * has the entries of `id/ID` and `meta/next/ID` for each id.
+   */
+  async #settleIfTaken(
+    chunk: PendingChunk,
+    found: ReadonlyMap<string, readonly (StoreEntry | undefined)[]>,
+  ): Promise<boolean> {
+    const id = chunk.jobs[0]?.fields.id;
+    if (id === undefined) return false;
+    const [pointer, successor] = found.get(id) ?? [];
+    const path = pointer && !successor && this.#jobStore.failedPathIn(pointer.value);
+    const job = path ? await this.#jobStore.at(path) : undefined;
+    chunk.failed = path ? { job: job && renamed(this.#jobStore, job), pointer } : undefined;
+    if (path || !(pointer ?? successor)) return false;
+    chunk.resolve([{ id, added: false }]);
+    return true;
   }
 }
 

@@ -14,7 +14,7 @@
 
 import type { BalsaAtomic } from '../../api/store.js';
 import { isRaftError } from '../../base/errors.js';
-import { nowMs, random } from '../shared/ambient.js';
+import { newToken, nowMs, random } from '../shared/ambient.js';
 import { departureCounterOf } from './counters.js';
 import type { Check, JobStore, StoredJob } from './job-store.js';
 import { groupIn, successorPath } from './keys.js';
@@ -332,6 +332,14 @@ export function retried(job: StoredJob): Change | undefined {
   if (job.state !== 'failed') return undefined;
   const record = without(job.record, 'snoozes', 'isSpared');
   return moved(job, initialStateOf(job.rank), { ...record, dueAt, attempts: 0, losses: 0 });
+}
+
+/** Returns a failed job with a generated id instead of its own, for `JobWriter.rename`. */
+export function renamed(jobStore: JobStore, job: StoredJob): StoredJob {
+  const id = `failed-${job.section}-${newToken()}`;
+  const record = { ...job.record, id, originalId: job.record.originalId ?? job.id };
+  const { to } = shrinkToFit(jobStore, { job, to: { state: 'failed', record } }).change;
+  return { ...job, id, record: (to as Target).record };
 }
 
 /**

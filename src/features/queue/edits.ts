@@ -14,7 +14,7 @@
 import { optionalRead } from '../../api/optional-access.js';
 import type { Transaction, Value, WriteResult } from '../../api/store.js';
 import { checkSameStore } from '../shared/arguments.js';
-import { reserve, shrinkToFit, writeChange } from './changes.js';
+import { renamed, reserve, shrinkToFit, writeChange } from './changes.js';
 import { raiseHintsFor } from './groups/hints.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { candidatePathsOf, successorPath } from './keys.js';
@@ -114,8 +114,8 @@ export function editWithin(
 }
 
 /**
- * Adds a job inside a user's transaction, unless the id is in use. Resolves to whether it was
- * added.
+ * Adds a job inside a user's transaction, unless the id is in use. A failed job gives up its id.
+ * Resolves to whether the job was added.
  */
 export function addWithin(
   within: TransactionCall,
@@ -123,9 +123,15 @@ export function addWithin(
   id: string,
   add: (writer: JobWriter) => void,
 ): Promise<boolean> {
-  return writeWithin(within, jobStore, id, async () =>
-    (await isTakenWithin(within.tx, jobStore, id)) ? undefined : { changes: [], add },
-  );
+  return writeWithin(within, jobStore, id, async () => {
+    const holder = await holderWithin(within.tx, jobStore, id);
+    if (holder === 'other') return undefined;
+    const addInstead = (writer: JobWriter): void => {
+      if (holder) writer.rename(renamed(jobStore, holder));
+      add(writer);
+    };
+    return { changes: [], add: addInstead };
+  });
 }
 
 function writeWithin(
@@ -153,15 +159,23 @@ function writeWithin(
 }
 
 /**
- * Whether a job or a successor has this id. The candidate keys are probed with optional reads, so
+ * Returns the failed job that has this id, or `other` if any other job or a successor has it. The candidate keys are probed with optional reads, so
  * only the key that decides the result counts against the transaction's size limits.
  */
-async function isTakenWithin(tx: Transaction, jobStore: JobStore, id: string): Promise<boolean> {
+async function holderWithin(
+  tx: Transaction,
+  jobStore: JobStore,
+  id: string,
+): Promise<StoredJob | 'other' | undefined> {
   const reader: { get(key: string, mode?: symbol): Promise<Value> } = tx;
   const pointer = `${jobStore.prefix}id/${id}`;
   const places = candidatePathsOf(id).map((path) => jobStore.prefix + path);
   const keys = [pointer, jobStore.prefix + successorPath + id, ...places];
   const values = await Promise.all(keys.map((key) => reader.get(key, optionalRead)));
+  if (values[0] !== undefined && jobStore.failedPathIn(values[0])) {
+    const { job, successor } = await findWithin(tx, jobStore, id);
+    return successor || (job && job.state !== 'failed') ? 'other' : job;
+  }
   let key = keys.find((key, at) => {
     const value = values[at];
     if (value === undefined) return false;
@@ -170,8 +184,8 @@ async function isTakenWithin(tx: Transaction, jobStore: JobStore, id: string): P
   // Finding the key of an active job takes a range read, which is made outside the transaction. If
   // the transaction's snapshot is too old to contain that key, its commit fails.
   if (key === undefined && places.length > 0) key = (await jobStore.find(id))?.key;
-  if (key !== undefined && (await tx.get(key)) !== undefined) return true;
-  return (await tx.get(pointer)) !== undefined;
+  if (key !== undefined && (await tx.get(key)) !== undefined) return 'other';
+  return (await tx.get(pointer)) === undefined ? undefined : 'other';
 }
 
 /**

@@ -121,6 +121,7 @@ function infoOf<T, R>({ records }: JobStore, job: StoredJob, progress?: Packed):
     error,
     schedule,
     ...(group !== undefined && { group }),
+    ...(record.originalId !== undefined && { originalId: record.originalId }),
     ...(progress !== undefined && { progress: decode(progress) }),
     ...(state === 'completed' && { completedAt: timeIn(job), result: decode<R>(record.result) }),
   };

@@ -11,7 +11,7 @@
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
-import type { Store, StoreEntry } from '../../api/store.js';
+import type { Store, StoreEntry, Value } from '../../api/store.js';
 import type { StoreTraits } from '../shared/traits.js';
 import { Counters } from './counters.js';
 import {
@@ -113,6 +113,12 @@ export class JobStore {
 
   pathOf(key: string): string {
     return key.slice(this.prefix.length);
+  }
+
+  /** Returns the path in the value of an `id/ID` key, if it is that of a failed job. */
+  failedPathIn(value: Value): string | undefined {
+    const path = this.records.fromValue<string>(value);
+    return path.startsWith('failed/') ? path : undefined;
   }
 
   /** Returns the key of an active job's companion, such as `progress/WORKER/CLAIM/RANK`. */

@@ -43,6 +43,8 @@ export interface JobBody {
 export interface JobRecord extends JobBody {
   /** Default: the result of `generatedId`. A job that has this field also has the key `id/ID`. */
   readonly id?: string;
+  /** The id that the job had until it failed and a new job took that id. */
+  readonly originalId?: string;
   readonly addedAt: number;
   /** Default: `addedAt`. */
   readonly dueAt?: number;

@@ -168,6 +168,15 @@ export class JobWriter {
   }
 
   /**
+   * Gives a failed job another id, so that a new job can take its own. The job keeps its key, and so
+   * its place in the list of failed jobs. The caller must overwrite the old `id/ID` key.
+   */
+  rename({ key, record }: StoredJob): void {
+    this.#writes.set(key, this.#jobStore.records.toValue(record));
+    this.#sharedWrites.set(`id/${record.id}`, { value: this.#jobStore.pathOf(key) });
+  }
+
+  /**
    * Frees a group, so that its next job can be admitted. With `isFollower`, that job is queued
    * behind one other waiting job (`groups/fairness.ts`).
    */

@@ -233,6 +233,8 @@ export interface ValueText {
 
 export interface JobRow {
   readonly id: string;
+  /** The id that a failed job had until a new job took it. */
+  readonly originalId?: string;
   /** A one-line preview of the job's data. `data` holds a longer text. */
   readonly preview: string;
   readonly data: string;

@@ -144,6 +144,7 @@ function* rejectAll(
   response: ResponseWriter,
   progress: CommitProgress,
 ): Work {
+  state.hasLostLock = progress.isLockLost;
   if (progress.problem === outcome.full) rejectAsFull(state, response);
   else response.push(progress.problem as Outcome);
   while (!rejectCommands(state, batch, response, progress)) yield;

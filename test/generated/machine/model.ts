@@ -115,7 +115,7 @@ const haveFingerprints = (...calls: Made[]) => calls.every((one) => onceOf(one).
 
 /** No two calls have the same command, so only equal fingerprints make a keyed one a retry. */
 function conflicts(made: Made, first: Made): boolean {
-  if (made === first || onceOf(made).session) return false;
+  if (made === first) return false;
   return !haveFingerprints(made, first) || onceOf(made).fingerprint !== onceOf(first).fingerprint;
 }
 

@@ -168,7 +168,8 @@ function answerOf(job: Job | undefined): object | undefined {
 /** For each operation, a function that returns the possible states after it. */
 const steps = {
   add(state: State, add) {
-    if (currentOf(state) && !add.replace)
+    // A failed job gives up its id. It is no longer a job of this id, so `rests.ts` checks that it stays.
+    if (currentOf(state) && currentOf(state).state !== 'failed' && !add.replace)
       return !add.isUnknown && add.result === false ? [state] : [];
     if (!gives(add, true)) return [];
     const job = added(add.data, [add.beginMs, add.latestMs ?? add.endMs]);

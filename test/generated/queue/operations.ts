@@ -92,6 +92,9 @@ export function infosIn({ call, outcome }: Made): object[] {
   return call.method === 'queue.job' && outcome.result ? [outcome.result] : [];
 }
 
+/** False for a failed job whose id another job has taken. */
+export const hasOwnId = ({ originalId }): boolean => originalId === undefined;
+
 function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
   const { method, args, options = {}, handle } = made.call;
   const common = commonOf(made);
@@ -113,7 +116,7 @@ function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
   const read = { ...common, type: 'read', isRead: true };
   if (method === 'queue.result') yield [key, { ...read, type: 'result' }];
   if (method === 'queue.job' && !common.result) yield [key, read];
-  for (const one of infosIn(made)) {
+  for (const one of infosIn(made).filter(hasOwnId)) {
     const { state, attempts, error, priority, attemptsMax, dueAt, group, progress, result } = one;
     const { key, token } = identityOf(one);
     const info = {

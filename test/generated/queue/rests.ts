@@ -30,6 +30,9 @@ export interface Sight extends Record<JobState | 'completed', JobInfo[]> {
 
 export const tokenOf = (info: JobInfo): string => identityOf(info).token;
 
+/** A job with the id that it was added with. A failed job changes only its id when it gives it up. */
+const asAdded = ({ originalId, ...info }: JobInfo) => ({ ...info, id: originalId ?? info.id });
+
 export const pendingIn = ({ waiting, delayed, active }: Sight) => [
   ...waiting,
   ...delayed,
@@ -97,7 +100,7 @@ export function faultOf(
     ({ type, atMs }) => type === 'start' && atMs >= round.beginMs && atMs < after.nowMs,
   );
   const stays = (state: JobState) => (info: JobInfo) =>
-    after[state].some((one) => shown(one) === shown(info));
+    after[state].some((one) => shown(asAdded(one)) === shown(asAdded(info)));
   // A worker that closes may claim a job, and give it back.
   const passed = hasCalled(round, /close/)
     ? []

@@ -7,6 +7,8 @@ import type { Call, Dice, Row, Table } from '../dice.js';
 /** The state that is available when a client generates a call. */
 export interface Context {
   readonly isEtcd: boolean;
+  /** Whether some clients run an earlier release. */
+  readonly isMixed: boolean;
   readonly nodes: readonly string[];
   /** Entries that the keys have had lately. */
   readonly recent: readonly { key: string; value: unknown; revision: number }[];
@@ -81,9 +83,10 @@ const pageOptions = (dice: Dice) =>
 const reserveOptions = (dice: Dice) => dice.some({ reserveBytes: () => dice.pick([0, 2 ** 20]) });
 
 /** Picks a new idempotency key, or that of another write. `repeat` generates true retries. */
-function onceOf(dice: Dice, { repeatable }: Context, hasSessions: boolean) {
-  if (hasSessions && dice.chance(0.25)) return { session: 's', serial: dice.serial() };
+function onceOf(dice: Dice, { repeatable, isMixed }: Context, hasSessions: boolean) {
+  const isNumbered = hasSessions && dice.chance(0.25);
   const used = dice.chance(0.2) ? dice.any(repeatable)?.options.once : undefined;
+  if (isNumbered) return { session: 's', serial: (!isMixed && used?.serial) || dice.serial() };
   const key = (typeof used === 'string' ? used : used?.key) ?? `once-${dice.serial()}`;
   if (dice.chance(0.4)) return key;
   const more = dice.some({
@@ -101,9 +104,14 @@ function writeOptions(dice: Dice, context: Context, hasSessions = !context.isEtc
   return { ...callOptions(dice, context), ...dice.some({ once, lock }) };
 }
 
-function expiryOptions(dice: Dice, { leaseIds }: Context) {
+function expiryOptions(dice: Dice, { leaseIds, isMixed }: Context) {
   const leaseId = () => dice.any(leaseIds);
-  return dice.one({ ttlMs: () => ttlOf(dice), leaseId, keepTtl: () => dice.chance(0.9) });
+  // In an earlier release, `keepTtl` creates a missing key.
+  return dice.one({
+    ttlMs: () => ttlOf(dice),
+    leaseId,
+    keepTtl: () => dice.chance(0.9) && !isMixed,
+  });
 }
 
 function leaseOptions(dice: Dice, context: Context) {
@@ -122,6 +130,10 @@ function write(method: string, types: string[], weight: number, own: Row<Context
     // A move does not accept an idempotency key.
     if (call.steps?.some((step) => step.method === 'move') && !options.once?.session) {
       delete options.once;
+    }
+    if (method === 'transaction' && options.once) {
+      const once = typeof options.once === 'string' ? { key: options.once } : options.once;
+      options.once = { fingerprint: 3, ...once };
     }
     const { handle } = dice.some({ handle: () => dice.any(context.handles.withLock) });
     return { ...call, options, ...(handle && { handle }) };
@@ -153,7 +165,7 @@ function writeSteps(type: string): Table<Context> {
     increment: {
       member: `${type}.increment`,
       draw: (dice) => ({
-        args: [keyOf(dice), dice.pick([undefined, 2])],
+        args: [keyOf(dice), dice.pick([1, 2])],
         options: dice.some({ ttlMs: () => ttlOf(dice) }),
       }),
     },
@@ -266,7 +278,7 @@ export const storeCalls: Table<Context> = {
   }),
   deleteMany: write('deleteMany', ['WriteOptions'], 0.4, (dice) => ({ args: [keysOf(dice)] })),
   increment: write('increment', ['IncrementOptions'], 2, (dice) => ({
-    args: [keyOf(dice), dice.pick([undefined, undefined, -3, 0.5])],
+    args: [keyOf(dice), dice.pick([1, 1, -3, 0.5])],
     options: dice.some({ ttlMs: () => ttlOf(dice) }),
   })),
   expire: write('expire', ['WriteOptions'], 1, (dice) => ({ args: [keyOf(dice), ttlOf(dice)] })),
@@ -283,11 +295,12 @@ export const storeCalls: Table<Context> = {
   })),
   repeat: {
     weight: 1.5,
-    draw(dice, { repeatable }) {
+    draw(dice, { repeatable, isMixed }) {
       // Locks belong to the client that has made the first call.
       const { handle, ...call } = dice.any(repeatable) ?? {};
       const { lock, signal, timeoutMs, ...options } = call.options ?? {};
-      const isAnother = options.once?.session && (lock || handle);
+      // For an earlier release, a numbered write with other locks is a different write.
+      const isAnother = isMixed && options.once?.session && (lock || handle);
       return call.method && !isAnother ? { ...call, options } : undefined;
     },
   },

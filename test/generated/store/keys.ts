@@ -62,6 +62,7 @@ export class Draft {
   }
 
   set(key: string, value: unknown, { ttlMs, leaseId, keepTtl } = {}): void {
+    if (keepTtl && !this.has(key)) throw 'RAFT_INVALID_OPTION';
     const kept = this.writes.has(key) ? this.writes.get(key)?.end : 'kept';
     const end = ttlMs ? { ttlMs } : leaseId ? { leaseId } : keepTtl ? kept : undefined;
     this.writes.set(key, { value, end, from: key });
@@ -123,16 +124,20 @@ const rules = {
 
   set(draft, [key, value], options) {
     const { ifAbsent, ifPresent, ifRevision: revision = ifAbsent ? 0 : undefined } = options;
-    if (ifPresent && !draft.before.has(key)) return draft.failed(key);
+    if (options.keepTtl && revision === 0) throw 'RAFT_INVALID_OPTION';
+    if ((ifPresent || options.keepTtl) && !draft.before.has(key)) return draft.failed(key);
     if (revision !== undefined && !draft.holds({ key, revision })) return draft.failed(key);
     draft.set(key, value, options);
     return succeeded;
   },
   setMany(draft, [pairs], options) {
+    if (options.keepTtl && pairs.some(([key]) => !draft.has(key))) return { succeeded: false };
     for (const [key, value] of pairs) draft.set(key, value, options);
     return succeeded;
   },
   cas(draft, [key, expected, value], options) {
+    if (options.keepTtl && expected === undefined && value !== undefined)
+      throw 'RAFT_INVALID_OPTION';
     if (!isDeepStrictEqual(draft.get(key), expected)) return draft.failed(key);
     if (value === undefined) draft.delete(key);
     else draft.set(key, value, options);
@@ -158,7 +163,10 @@ const rules = {
   atomic(draft, _args, _options, steps) {
     const checks = steps.filter(({ method }) => method === 'check').map(({ args }) => args[0]);
     const hasMove = steps.some(({ method }) => method === 'move');
-    if (!checks.every((check) => draft.holds(check))) {
+    const kept = steps.filter(({ options }) => options?.keepTtl).map(({ args }) => args[0]);
+    if (checks.some(({ key, revision }) => !revision && kept.includes(key)))
+      throw 'RAFT_INVALID_OPTION';
+    if (!checks.every((check) => draft.holds(check)) || !kept.every((key) => draft.has(key))) {
       const entries = checks.map(({ key }) => draft.before.get(key));
       return { succeeded: false, entries, ...(hasMove && { moved: [], hasMore: false }) };
     }

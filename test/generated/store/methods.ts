@@ -14,6 +14,14 @@ async function plain(target, { method, args, options }: Call) {
   return all;
 }
 
+/** A call without a new value deletes the key. An earlier release rejects `deletion` as a value. */
+function cas(client: Client, { args: [key, expected, value], ...call }: Call) {
+  const swap = (next) => storeOf(client, call).cas(key, expected, next, call.options);
+  return swap(value ?? Symbol.for('balsa.deletion')).catch((error) =>
+    error.code === 'RAFT_VALUE_NOT_CLONEABLE' ? swap(value) : Promise.reject(error),
+  );
+}
+
 function atomic(client: Client, call: Call) {
   const write = storeOf(client, call).atomic();
   for (const { method, args, options } of call.steps) write[method](...args, options);
@@ -85,7 +93,7 @@ const release = async ({ handles }: Client, { handle }: Call) =>
 
 const plainMethods = [
   ...['get', 'peek', 'has', 'ttl', 'entry', 'getMany', 'entries', 'keys', 'count', 'locks'],
-  ...['set', 'setMany', 'delete', 'deleteMany', 'increment', 'cas', 'expire', 'persist'],
+  ...['set', 'setMany', 'delete', 'deleteMany', 'increment', 'expire', 'persist'],
   ...['breakLock', 'compact'],
 ];
 
@@ -93,7 +101,7 @@ export const storeMethods: Methods = {
   ...Object.fromEntries(
     plainMethods.map((method) => [method, (client, call) => plain(storeOf(client, call), call)]),
   ),
-  ...{ atomic, transaction, lock, withLock, lease, watch },
+  ...{ cas, atomic, transaction, lock, withLock, lease, watch },
   ref: ({ store }) => void store.ref(),
   unref: ({ store }) => void store.unref(),
   close: ({ store }) => store.close(),

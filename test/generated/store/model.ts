@@ -209,8 +209,8 @@ function argumentsOf({ method, args, options: { ifAbsent, ifPresent, ifRevision 
 type AtomicSteps = Record<'outline' | 'checks' | 'values', string>;
 
 /** Returns the parts of an atomic write that a retry must repeat. Their order may differ. */
-function stepsOf({ method, steps, options }): AtomicSteps | undefined {
-  if (method !== 'atomic' || options.once.session) return undefined;
+function stepsOf({ method, steps }): AtomicSteps | undefined {
+  if (method !== 'atomic') return undefined;
   const textOf = (partsOf): string =>
     steps
       .map((step) => JSON.stringify(partsOf(step.method, ...step.args)))
@@ -219,7 +219,7 @@ function stepsOf({ method, steps, options }): AtomicSteps | undefined {
       .join();
   return {
     outline: textOf((kind, key, by = 1) =>
-      kind === 'check' ? undefined : [kind, key, kind === 'increment' && by],
+      kind === 'check' ? undefined : [kind, key, kind !== 'set' && by],
     ),
     checks: textOf((kind, { key, revision = 0 }) =>
       kind === 'check' ? [key, revision] : undefined,

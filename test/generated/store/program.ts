@@ -210,6 +210,7 @@ class StoreProgram implements Program {
     const calls = history.calls.map(({ call }) => call);
     return {
       isEtcd: clients.isEtcd ?? false,
+      isMixed: clients.isMixed ?? false,
       nodes: clients.nodes ?? [],
       recent: sets.filter(({ type }) => type === 'set'),
       restRevision: this.#restRevision,

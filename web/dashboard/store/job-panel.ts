@@ -32,6 +32,12 @@ export class JobPanel {
 
   readonly #table = new Table<ListedJob>('jobs', [
     { head: 'Job', kind: 'code', of: ({ id }) => escapeInvisible(id) },
+    {
+      head: 'Added as',
+      kind: 'code',
+      isOptional: true,
+      of: ({ originalId = '' }) => escapeInvisible(originalId),
+    },
     { head: 'Data', kind: 'code', of: ({ id, preview, data }) => this.#opener(id, preview, data) },
     {
       head: 'Last error',

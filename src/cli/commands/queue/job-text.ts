@@ -48,11 +48,12 @@ export function jsonOfJob({ data, progress = null, result = null, ...fields }: J
 
 export function tableOfJobs(jobs: readonly Job[]): string[] {
   const head = [
-    ...['id', 'group', 'priority', 'attempts', 'added', 'due', 'failed', 'completed'],
+    ...['id', 'added as', 'group', 'priority', 'attempts', 'added', 'due', 'failed', 'completed'],
     ...['error', 'progress', 'result', 'data'],
   ];
   const rows = jobs.map((job) => [
     formatKey(job.id),
+    nameText(job.originalId),
     nameText(job.group),
     job.priority === 0 ? '' : `${job.priority}`,
     `${job.attempts}/${job.attemptsMax}`,
@@ -72,6 +73,7 @@ export function tableOfJobs(jobs: readonly Job[]): string[] {
 export function linesOfJob(job: Job): string[] {
   const fields = {
     id: formatKey(job.id),
+    'added as': nameText(job.originalId),
     state: job.state,
     group: nameText(job.group),
     priority: `${job.priority}`,

@@ -32,8 +32,8 @@ export class Trimming {
   readonly #scope: MaintenanceScope;
   readonly #failedLimits: FailedJobLimits;
   /**
-   * The cached size of each failed job, by path. A failed job never changes, so each is read only
-   * once.
+   * The cached size of each failed job, by path. Only a new id can change it, by a few bytes, so
+   * each job is read only once.
    */
   #sizes = new Map<string, number>();
 

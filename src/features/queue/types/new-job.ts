@@ -55,7 +55,8 @@ export interface AddManyOptions extends JobOptions, AddCallOptions {
 export interface AddOptions extends AddManyOptions {
   /**
    * A custom job id for deduplication, up to 256 bytes long. Nothing is added while a job with this
-   * id exists, in any state. Default: a generated id.
+   * id exists, unless that job has failed permanently. The failed job is then kept under a generated
+   * id, with this one as its `originalId`. Default: a generated id.
    */
   readonly id?: string;
   /**
@@ -71,8 +72,8 @@ export interface AddResult {
   /** The job's id: the one that you passed, or a generated one. */
   readonly id: string;
   /**
-   * Whether the job was added. False if a job with this id already exists, in which case the
-   * existing job is left unchanged.
+   * Whether the job was added. False if a job with this id already exists and has not failed, in
+   * which case the existing job is left unchanged.
    */
   readonly added: boolean;
 }

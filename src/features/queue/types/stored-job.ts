@@ -34,6 +34,11 @@ export interface JobInfo<T = Value, R = unknown> {
   /** The job's id, which you can pass to `queue.job()`, `queue.retry()` and `queue.remove()`. */
   readonly id: string;
   /**
+   * The id that the job was added with, if the job failed and a new job has taken that id. `id` is
+   * then a generated one.
+   */
+  readonly originalId?: string;
+  /**
    * The job's current state. Its TypeScript type includes `completed` only if you pass a result
    * type to `openQueue`.
    */

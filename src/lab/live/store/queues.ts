@@ -75,6 +75,7 @@ function rowOf(job: JobInfo<unknown>): JobRow {
   const { id, data, attempts, attemptsMax, completedAt, failedAt, dueAt, error } = job;
   const row = {
     id,
+    ...(job.originalId !== undefined && { originalId: job.originalId }),
     preview: previewOf(data),
     data: textOf(data, dataLengthMax),
     attempts,
