@@ -43,7 +43,7 @@ async function writtenBy(store: Store, work: () => Promise<void>): Promise<numbe
   const { revision: since } = await store.set('end', '');
   const sum = async (): Promise<number> => {
     let bytes = 0;
-    for await (const { changes } of store.watch({ prefix: '' }, { since })) {
+    for await (const { changes } of store.watch({ gte: 'balsa-cache/' }, { since })) {
       if (changes[0]?.key === 'end') break;
       for (const { key, value = '' } of changes)
         bytes += changeBytes + Buffer.byteLength(key + value);

@@ -47,7 +47,8 @@ export type Key = string | Uint8Array;
 
 /**
  * A range of keys, selected by a `prefix`, by bounds (`gt`, `gte`, `lt`, `lte`), or by both.
- * `{ prefix: '' }` selects all keys.
+ * `{ prefix: '' }` selects all of the application's keys. A range skips the records of queues,
+ * caches and adapters, unless it starts inside their prefix, such as `balsa-queue/`.
  *
  * A bound that is explicitly `undefined` is normally rejected with `RAFT_INVALID_OPTION`. However,
  * `entries`, `keys` and `count` ignore such a bound if the range has a prefix, so
@@ -326,7 +327,8 @@ export interface BasicStore<V = Value> extends AsyncDisposable {
 
   /**
    * Deletes a key, or all keys in a range. It is not an error if there is nothing to delete.
-   * The range `{}` rejects with `RAFT_INVALID_OPTION`. To delete all keys, pass `{ prefix: '' }`.
+   * The range `{}` rejects with `RAFT_INVALID_OPTION`. To delete all your keys, pass
+   * `{ prefix: '' }`.
    */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 

@@ -10,6 +10,7 @@
  *     { prefix: 'a', gt: 'am' }   am 00            b
  *     {}                          the lowest key   none
  */
+
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
 import {
@@ -28,6 +29,7 @@ import {
   optionError,
 } from '../base/options/options.js';
 import { keyText } from '../protocol/key-text.js';
+import { warnIfLevelKey } from '../protocol/level-keys.js';
 import { afterPrefix } from '../protocol/prefix.js';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
 import type { KeySpan } from './operation.js';
@@ -41,6 +43,7 @@ const keyBytesMaxDefault = 1_024;
 /** Validates a key and returns its bytes. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
 export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
   const bytes = bytesOf(key, options);
+  if (options !== anyKey) warnIfLevelKey(key);
   if (bytes.length > 0 || options.hasEmptyKey) return bytes;
   const { name = 'key' } = options;
   throw optionError(
@@ -187,8 +190,8 @@ export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
   if (Object.keys(fields).length > 0) return spanOfFields(fields, options);
   throw optionError(
     'range',
-    'The range passed to delete() has no prefix and no bounds. To delete all keys, including ' +
-      "those of queues, caches and adapters, pass { prefix: '' }.",
+    'The range passed to delete() has no prefix and no bounds. To delete all of your keys, ' +
+      "pass { prefix: '' }.",
   );
 }
 

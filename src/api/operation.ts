@@ -104,11 +104,13 @@ export interface Page {
    * it.
    */
   readonly count: number;
+  /** The same for each visible part, if the range skips reserved keys (`visible-ranges.ts`). */
+  readonly counts?: readonly number[];
   /**
    * The time at which the revision was the latest, on the store's clock. etcd deletes expired keys
    * late, so the call's later pages need this time to omit the keys that had expired by then.
    */
-  readonly latestAtMs?: number;
+  readonly latestAtMs?: number | undefined;
   /**
    * Whether the page omits an expired key that has since been deleted, so that the caller should
    * read again at a newer revision. Default false.

@@ -46,6 +46,7 @@ import { deferError, orRejected } from './store-errors.js';
 import { Deadlines } from './transactions/deadlines.js';
 import type { Observation } from './transactions/key-locks.js';
 import { runTransaction, type TransactionEngine } from './transactions/transaction.js';
+import { visibleReader } from './visible-ranges.js';
 import { refuseHeld, withLock } from './with-lock.js';
 import type { CalledWrite } from './writes/called-write.js';
 import { KeyWrites } from './writes/key-writes.js';
@@ -83,7 +84,10 @@ export abstract class StoreMethods implements Store {
     this.#engine = {
       ...this.common,
       closing: this.closing.signal,
-      readPage: (query, call) => this.readPage(query, call),
+      readPage: visibleReader(
+        (query, call) => this.readPage(query, call),
+        (revision) => this.hold(revision),
+      ),
       deadlines: new Deadlines(this.#limitClock, this.closing.signal),
       observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),

@@ -7,11 +7,13 @@
  * hides them from the application. The one exception is the records of the `once` option (the
  * application's idempotency keys), which can be requested explicitly.
  */
+
 import { isEmptySpan, keyText } from '../api/key-range.js';
 import type { KeySpan } from '../api/operation.js';
 import { optionError } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
+import { isSkipped, visiblePartsOf } from '../protocol/reserved-keys.js';
 import type { ResolvedEtcdOptions } from './options.js';
 
 const reservedPrefix = Uint8Array.of(0xff, 0xff, 0xff);
@@ -107,6 +109,15 @@ export class KeySpace {
     const last = isOnceRecordKey(start) ? onceEnd : reservedPrefix;
     const isOpen = end === undefined || Buffer.compare(end, last) > 0;
     return { key: this.#withPrefix(start), rangeEnd: this.#withPrefix(isOpen ? last : end) };
+  }
+
+  /**
+   * Returns a test for the etcd keys of queues, caches and adapters that a range skips, or
+   * `undefined` if it skips none.
+   */
+  skippedBy(span: KeySpan): ((key: Uint8Array) => boolean) | undefined {
+    if (visiblePartsOf(span)[0] === span) return undefined;
+    return (key) => isSkipped(key.subarray(this.#prefix.length), span.start);
   }
 
   /**

@@ -30,21 +30,24 @@ import {
 } from '../api/call-options.js';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
 import { codecs } from '../api/codec.js';
-import { keyBytes, watchedSpanOf } from '../api/key-range.js';
+import { isOneKey, keyBytes, watchedSpanOf } from '../api/key-range.js';
 import { lateWritesOf } from '../api/late-writes.js';
 import type { Page, PageQuery, StoreOperation } from '../api/operation.js';
 import type * as api from '../api/store.js';
 import type { Watch as Changes, Key, KeyRange, Value } from '../api/store.js';
 import { compacted, futureRevision, stopped } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
+import { visibleReader } from '../api/visible-ranges.js';
 import { bytesOfWrite } from '../api/write-limits.js';
 import type { CalledWrite } from '../api/writes/called-write.js';
 import { incrementOf, type Outcome } from '../api/writes/write.js';
 import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
+import { visiblePartsOf } from '../protocol/reserved-keys.js';
 import { CallQueue } from './call-queue.js';
 import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
+import type { OperationOf } from './connection/transaction-parts.js';
 import { changeOf, type EntryDecoding } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
@@ -140,7 +143,7 @@ export class EtcdStore extends StoreMethods {
     this.#reads = retry || share ? new CallQueue({ ...parts, clock: limitClock }) : undefined;
     this.#planner = new WritePlanner({
       ...parts,
-      readPage: (query, call) => this.readPage(query, call),
+      readPage: visibleReader((query, call) => this.readPage(query, call)),
       commit: (operations, call) => this.#commit(operations, call),
     });
     this.#connection = connection;
@@ -206,7 +209,8 @@ export class EtcdStore extends StoreMethods {
     const decoding = this.#decoding;
     try {
       this.checkContext('store.watch');
-      const span = this.#space.span(watchedSpanOf(target, this.common));
+      const watched = watchedSpanOf(target, this.common);
+      const span = this.#space.span(watched);
       const call = checkOption(this.common.options.watch, '', options);
       if (this.#watches >= this.#watchesMax) throw tooManyWatches(this.#watchesMax);
       const watch = new Watch(this.#connection, span, call, {
@@ -214,6 +218,7 @@ export class EtcdStore extends StoreMethods {
         filter: this.#space.hidesLocksIn(span)
           ? new WatchFilter(this.#connection.limits)
           : undefined,
+        skips: this.#space.skippedBy(watched),
         closing: this.closing.signal,
         count: (change) => {
           this.#watches += change;
@@ -330,22 +335,33 @@ export class EtcdStore extends StoreMethods {
   }
 
   /**
-   * Commits the operations. A range delete goes through `RangeDelete` if the range may contain lock
-   * keys, which must not be deleted.
+   * Commits the operations. A range delete covers only the visible parts of its range, and goes
+   * through `RangeDelete` if they may contain lock keys, which must not be deleted.
    */
   async #send(
     operations: readonly StoreOperation[],
     call: PlanCall,
   ): Promise<Omit<Written, 'sums'>> {
     const space = this.#space;
-    const range = operations.find(
-      (one) => one.kind === 'delete' && space.hidesLocksIn(space.span(one.span)),
-    );
-    if (range?.kind !== 'delete') return await this.#writer.commit(operations, call);
+    const isRange = (one: StoreOperation): one is OperationOf<'delete'> =>
+      one.kind === 'delete' && !isOneKey(one.span);
+    if (!operations.some(isRange)) return await this.#writer.commit(operations, call);
+    const others = operations.filter((one) => !isRange(one));
+    const parts = operations.filter(isRange).flatMap(({ span }) => visiblePartsOf(span));
+    const spans = parts.map((part) => space.span(part));
     const deletion = new RangeDelete(this.#connection, this.#writer, call);
-    const guards = operations.filter((one) => one !== range);
-    if (guards.length > 0) return await deletion.runGuarded(guards, space.span(range.span));
-    return { ...(await deletion.run(space.span(range.span))), succeeded: true, entries: [] };
+    const written = { succeeded: true, entries: [] };
+    if (spans.some((span) => space.hidesLocksIn(span))) {
+      if (others.length > 0) return await deletion.runGuarded(others, spans);
+      return { ...(await deletion.run(spans)), ...written };
+    }
+    const deletes = parts.map((span) => ({ kind: 'delete', span }) as const);
+    try {
+      return await this.#writer.commit([...others, ...deletes], call);
+    } catch (error) {
+      if (etcdErrorIn(error) !== 'full' || others.length > 0 || spans.length === 1) throw error;
+      return { ...(await deletion.runOnFullEtcd(spans)), ...written };
+    }
   }
 
   /** Returns the whole milliseconds until a wall clock time, or 0 if it has passed. */

@@ -229,7 +229,7 @@ export const op = {
   /**
    * Renames the first keys that have the command's key as a prefix, replacing that prefix with the
    * value. It must be the last command of a commit. Arguments: the maximum number of keys, and the
-   * maximum length of a new key in bytes.
+   * maximum length of a new key in bytes. From format 9 on, it skips reserved keys as a range does.
    */
   move: 40,
   /**

@@ -8,8 +8,8 @@
  *
  * The client splits a range into its visible parts, so a logged range delete or range guard means
  * the same in every release. Only `op.move` refers to this list when it is applied, so a change to
- * the list needs a new value for that command's argument. The engines themselves hide idempotency
- * records (`once-keys.ts`).
+ * the list needs new rules (`currentRules`) that keep this list for older entries. The engines
+ * themselves hide idempotency records (`once-keys.ts`).
  */
 import type { KeySpan } from './batch-writer.js';
 import { afterPrefix, beginsWith } from './prefix.js';
@@ -26,6 +26,10 @@ export const reservedPrefixes = {
   socketIo: 'socket.io/',
   unstorage: 'unstorage/',
 } as const;
+
+/** A reserved prefix without its slash. An adapter can store its keys only under such a name. */
+export type ReservedName = NameOf<(typeof reservedPrefixes)[keyof typeof reservedPrefixes]>;
+type NameOf<Prefix> = Prefix extends `${infer Name}/` ? Name : never;
 
 const reserved = Object.values(reservedPrefixes).map((prefix) => {
   const start = new TextEncoder().encode(prefix);
@@ -49,6 +53,11 @@ export function visiblePartsOf(span: KeySpan): KeySpan[] {
     if (end && !isBefore(start, end)) return parts;
   }
   return parts ? [...parts, { start, end }] : [span];
+}
+
+/** Returns the index of the part that contains a visible key. */
+export function partWith(parts: readonly KeySpan[], key: Uint8Array): number {
+  return parts.findLastIndex(({ start }) => !isBefore(key, start));
 }
 
 /** Whether a range that begins at `start` and contains `key` skips it. */

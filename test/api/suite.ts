@@ -6,6 +6,7 @@
  * The tests run serially on one store, which is emptied before each of them. `supports` declares
  * which optional features the store has, and tests that need a missing one are omitted.
  */
+
 import test from 'ava';
 import type { Store } from '../../src/api/store.js';
 import { onceStart } from '../../src/protocol/once-keys.js';
@@ -27,6 +28,7 @@ import { testNesting } from './suite/nesting.js';
 import { testOnce } from './suite/once.js';
 import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
+import { testRecords } from './suite/records.js';
 import { testReuse } from './suite/reuse.js';
 import type { Fact, Supports } from './suite/stage.js';
 import { testTransactionRanges } from './suite/transaction-ranges.js';
@@ -83,6 +85,7 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testHistory(fact);
   testConditions(fact);
   testRanges(fact, longFact);
+  testRecords(fact);
   testAtomic(fact);
   testMissingValues(fact, longFact);
   testMove(fact, longFact);

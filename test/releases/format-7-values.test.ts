@@ -4,6 +4,7 @@
  * reach a shared store's host that still uses format 7, and the new tags must not change how a
  * format 7 log is replayed.
  */
+
 import test from 'ava';
 import { codecs } from '../../src/api/codec.js';
 import { BalsaLevel } from '../../src/features/adapters/level/index.js';
@@ -19,6 +20,7 @@ import { MachineHost } from '../../src/state-machine/machine-host.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { ready } from '../client/conversation.js';
 import { apply, clock, set } from '../protocol/batches.js';
+import { allEntries } from '../support/whole-store.js';
 
 const bytes = Buffer.of(0xff, 0);
 const plain = Uint8Array.of(0xff, 0);
@@ -36,7 +38,7 @@ test('the internal records of the cache, queue, adapters and idempotency keys us
   await store.cas('a', 0, 1, { once: 'failure' });
   await store.transaction(() => 1, { once: { key: 'transaction', fingerprint: null } });
 
-  for await (const { key, value } of store.entries()) t.false(isNew(value), key);
+  for await (const { key, value } of allEntries(store)) t.false(isNew(value), key);
   t.is(await store.count(onceRange), 4);
   for await (const { value } of store.entries(onceRange)) {
     t.false(isNew(value) || isNew(recordIn(value)));

@@ -175,3 +175,15 @@ test('a batch with a huge response is applied completely in data format 7, and o
 
   t.deepEqual(applied, [10, 9]);
 });
+
+test('a move takes the records of an adapter in a log in data format 8, and skips them later', (t) => {
+  const outcomes = [8, currentRules].map((rules) => {
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
+    apply(machine, 2, { commands: [set('keyv/n/1', 1)] });
+    const commands = [{ kind: 'atomic', key: '' } as const, move('key', 'to/', 9)];
+    return apply(machine, 3, { commands })[0].outcome;
+  });
+
+  t.deepEqual(outcomes, ['ok', 'done']);
+});

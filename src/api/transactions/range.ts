@@ -11,9 +11,11 @@
  *     callback   a   b       d           the callback stops here
  *     guard    |-------------|           3 stored keys, none of them set after the revision
  */
+
 import { checkOption, flag, group, integer, optionError } from '../../base/options/options.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { isOnceKey } from '../../protocol/once-keys.js';
+import { isSkipped, partWith, visiblePartsOf } from '../../protocol/reserved-keys.js';
 import {
   anyKey,
   fieldsOfRange,
@@ -22,10 +24,11 @@ import {
   spanOf,
   spanOfRange,
 } from '../key-range.js';
-import type { KeySpan, Page, RawEntry, StoreOperation } from '../operation.js';
+import type { KeySpan, Page, RawEntry } from '../operation.js';
+import { type RangeGuard, rangeGuards } from '../visible-ranges.js';
 import { keyOfWrite, type Write, type Writes } from './writes.js';
 
-export type RangeGuard = Extract<StoreOperation, { readonly kind: 'range' }>;
+export type { RangeGuard };
 
 /** A key in the merged view. At least one of `stored` and `write` is defined. */
 export interface MergedKey {
@@ -83,14 +86,18 @@ export class RangeRead {
   /** The ranges that the run had deleted by then. */
   readonly #deletedSpans: readonly KeySpan[];
   #revision = 0;
-  /** The number of stored keys in the part that has been read. */
-  #count = 0;
-  /** The last key of that part. Irrelevant once the whole range has been read. */
+  /** The spans between the reserved prefixes that the range skips. Usually the whole range. */
+  readonly #parts: readonly KeySpan[];
+  /** For each of them, the number of stored keys that have been read. */
+  #counts: number[];
+  /** The last key that has been read. Irrelevant once the whole range has been read. */
   #last: string | undefined;
   #isWhole = false;
 
   constructor(query: RangeQuery, { byKey, deletedSpans }: Writes) {
     this.query = query;
+    this.#parts = visiblePartsOf(query.span);
+    this.#counts = this.#parts.map(() => 0);
     this.#deletedSpans = deletedSpans;
     this.#own = Array.from(byKey)
       .filter(([, write]) => isIn(query.span, keyOfWrite(write)))
@@ -114,21 +121,23 @@ export class RangeRead {
     return Math.min(noLimit, this.query.limit + deletes.length);
   }
 
-  /** The guard for the part that has been read, or `undefined` if the callback has seen nothing. */
-  get guard(): RangeGuard | undefined {
+  /** The guards for what has been read. There are none if the callback has seen nothing. */
+  get guards(): RangeGuard[] {
     let { span } = this.query;
+    let counts = this.#counts;
     if (!this.#isWhole) {
-      if (this.#last === undefined) return undefined;
+      if (this.#last === undefined) return [];
       const { start, end } = spanOf(this.#last, anyKey);
       span = this.query.reverse ? { start, end: span.end } : { start: span.start, end };
+      if (this.query.reverse) counts = counts.slice(partWith(this.#parts, start));
     }
-    return { kind: 'range', span, revision: this.#revision, count: this.#count };
+    return rangeGuards(span, this.#revision, counts);
   }
 
   /** Records the result of a count query, which covers the whole range, and returns the count. */
-  counted({ revision, count }: Page): number {
+  counted({ revision, count, counts = [count] }: Page): number {
     this.#revision = revision;
-    this.#count = count;
+    this.#counts = [...counts];
     this.#isWhole = true;
     return count;
   }
@@ -143,7 +152,7 @@ export class RangeRead {
       this.#revision = page.revision;
       for (const found of this.#keysOf(page)) {
         this.#last = found.key;
-        if (found.stored) this.#count += 1;
+        if (found.stored) this.#count(found.key);
         const isCleared = this.#deletedSpans.some((span) =>
           isIn(span, keyBytes(found.key, anyKey)),
         );
@@ -154,6 +163,11 @@ export class RangeRead {
       }
     }
     this.#isWhole = true;
+  }
+
+  #count(key: string): void {
+    const at = this.#parts.length > 1 ? partWith(this.#parts, keyBytes(key, anyKey)) : 0;
+    this.#counts[at] = (this.#counts[at] ?? 0) + 1;
   }
 
   *#keysOf({ entries, hasMore }: Page): Generator<MergedKey> {
@@ -183,8 +197,7 @@ export class RangeRead {
 /** Returns the guards of all reads, with one guard per distinct span. */
 export function guardsOf(reads: readonly RangeRead[]): RangeGuard[] {
   const guards = new Map<string, RangeGuard>();
-  for (const { guard } of reads) {
-    if (guard === undefined) continue;
+  for (const guard of reads.flatMap((read) => read.guards)) {
     const { start, end } = guard.span;
     guards.set(end ? `${textOf(start)}${mark}${textOf(end)}` : textOf(start), guard);
   }
@@ -192,12 +205,12 @@ export function guardsOf(reads: readonly RangeRead[]): RangeGuard[] {
 }
 
 /**
- * Whether a read of the span would return the key. Idempotency records are hidden unless the span
- * starts among them.
+ * Whether a read of the span would return the key. balsa's records are hidden unless the span starts
+ * among them.
  */
 export function isIn({ start, end }: KeySpan, key: Uint8Array): boolean {
   if (Buffer.compare(key, start) < 0 || (end && Buffer.compare(key, end) >= 0)) return false;
-  return !isRecord(key) || isRecord(start);
+  return isRecord(key) ? isRecord(start) : !isSkipped(key, start);
 }
 
 /**

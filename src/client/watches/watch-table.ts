@@ -206,10 +206,11 @@ export class WatchTable implements WatchOwner, LinkOwner {
   #distribute(report: SharedReport, head: ReportHead, link: WatchLink): void {
     let change: ReportedChange | undefined;
     readRecords(report.bytes, {
-      changed: (id, { revision }, at) => {
+      changed: (id, entry, at) => {
+        const { revision } = entry;
         const watch = this.#watches.get(id);
         // Skip the change if the watch is closed, or if another node has already reported it.
-        if (watch === undefined || revision <= this.seenBy(watch)) return;
+        if (watch === undefined || revision <= this.seenBy(watch) || watch.skips(entry)) return;
         if (change?.at !== at) change = { report, at, revision };
         watch.backlog.add(change);
         this.#unfinished.add(watch);

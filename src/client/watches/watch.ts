@@ -13,6 +13,8 @@
 import type { Codec } from '../../api/codec.js';
 import type { RevisionChanges } from '../../api/store.js';
 import { onAbort } from '../../base/time/on-abort.js';
+import type { EntryReader } from '../../protocol/entry.js';
+import { isSkipped } from '../../protocol/reserved-keys.js';
 import type { KeyString } from '../../protocol/watch-message.js';
 import type { Backlog } from './backlog.js';
 
@@ -42,6 +44,8 @@ export interface WatchParts {
   readonly since: number;
   readonly start: KeyString;
   readonly end: KeyString | undefined;
+  /** The start of the range, if the range skips reserved keys. */
+  readonly skipsFrom?: Uint8Array | undefined;
   readonly codec: Codec;
   readonly backlog: Backlog;
   readonly owner: WatchOwner;
@@ -57,6 +61,7 @@ export class ClientWatch implements Disposable {
   seen: number;
   /** Whether a waiting `next` call keeps the thread alive. Change it only before the first call. */
   keepsAlive = true;
+  readonly #skipsFrom: Uint8Array | undefined;
   readonly #codec: Codec;
   readonly #owner: WatchOwner;
   #listeners: readonly Disposable[] = [];
@@ -67,12 +72,13 @@ export class ClientWatch implements Disposable {
   /** The error that finished the watch, until a `next` call has rejected with it. */
   #pendingError: { readonly reason: unknown } | undefined;
 
-  constructor({ id, since, start, end, codec, backlog, owner }: WatchParts) {
+  constructor({ id, since, start, end, skipsFrom, codec, backlog, owner }: WatchParts) {
     this.id = id;
     this.start = start;
     this.end = end;
     this.backlog = backlog;
     this.seen = since;
+    this.#skipsFrom = skipsFrom;
     this.#codec = codec;
     this.#owner = owner;
   }
@@ -87,6 +93,12 @@ export class ClientWatch implements Disposable {
    */
   listen(signals: readonly AbortSignal[]): void {
     this.#listeners = signals.map((signal) => onAbort(signal, () => this.abort(signal.reason)));
+  }
+
+  /** Whether a reported change is to a record of a queue, cache or adapter that the range skips. */
+  skips({ bytes, keyStart, keyEnd }: EntryReader): boolean {
+    const start = this.#skipsFrom;
+    return start !== undefined && isSkipped(bytes.subarray(keyStart, keyEnd), start);
   }
 
   next(): Promise<Result> {

@@ -21,6 +21,7 @@ import { bufferOf } from '../../protocol/bytes.js';
 import { EntryReader } from '../../protocol/entry.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { topicOf } from '../../protocol/ordered-channel.js';
+import { visiblePartsOf } from '../../protocol/reserved-keys.js';
 import type { ReportHead } from '../../protocol/watch-message.js';
 import type { NodeId } from '../../raft/index.js';
 import type { StoreReader } from '../../state-machine/reader.js';
@@ -142,6 +143,7 @@ export class ClientWatches implements Background {
       since: since ?? this.newestRevision,
       start: bufferOf(span.start).toString('latin1'),
       end: span.end && bufferOf(span.end).toString('latin1'),
+      skipsFrom: visiblePartsOf(span)[0] === span ? undefined : span.start,
       codec: codecs[this.#parts.requests.limits.codec],
       backlog: new Backlog(this.#memory),
       owner: table,

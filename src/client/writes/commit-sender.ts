@@ -10,6 +10,7 @@
  * A commit with a single operation is sent as just that command, with its guard among its
  * arguments.
  */
+
 import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
 import { isOneKey } from '../../api/key-range.js';
@@ -27,6 +28,7 @@ import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, batchHeaderBytes, existingRevision, op } from '../../protocol/command.js';
 import { codecNames, onceFlags } from '../../protocol/once-record.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
+import { visiblePartsOf } from '../../protocol/reserved-keys.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { CommitCall } from '../batch-options.js';
 import type { BatchOptions } from '../batches/batch.js';
@@ -60,7 +62,8 @@ export class CommitSender {
    * Sends a write, as a single command if possible. `write.use` is set if it has an idempotency
    * key.
    */
-  send(write: CalledWrite): Promise<Outcome> {
+  send(given: CalledWrite): Promise<Outcome> {
+    const write = given.method === 'delete' ? inVisibleParts(given) : given;
     const { call, use } = write;
     const own = use ? withoutOnce(call) : this.#withIdentity(write);
     const code = codeOfOne(write);
@@ -244,6 +247,15 @@ export class CommitSender {
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
 
+/** Replaces the range of a `delete` with its visible parts, which are deleted in one commit. */
+function inVisibleParts(write: CalledWrite): CalledWrite {
+  const [only] = write.operations;
+  if (only?.kind !== 'delete') return write;
+  const parts = visiblePartsOf(only.span);
+  if (parts[0] === only.span) return write;
+  return { ...write, operations: parts.map((span) => ({ kind: 'delete', span })) };
+}
+
 /**
  * Returns the call's options without `once`. An idempotency key is sent as a command, whereas
  * `once` in these options would select a named session, whose serial numbers the caller chooses.
@@ -267,6 +279,7 @@ function codeOfOne({ method, operations, use }: CalledWrite): number | undefined
     case 'cas':
       return last.kind === 'set' && hasExpiry(last) ? undefined : op.cas;
     case 'delete':
+      if (operations.at(-2)?.kind === 'delete') return undefined;
       return last.kind === 'delete' && isOneKey(last.span) ? op.delete : op.deleteSpan;
     case 'increment':
       return op.increment;

@@ -27,13 +27,13 @@ export function conditionsBeside(writes: number): number {
 export type EtcdOperation =
   | StoreOperation
   /**
-   * Deletes the pieces of a range that lie between lock keys. If `condition` fails, the whole write
+   * Deletes the pieces of a range that lie between lock keys. If a condition fails, the whole write
    * fails and returns no entries.
    */
   | {
       readonly kind: 'pieces';
       readonly spans: readonly EtcdSpan[];
-      readonly condition: Outgoing<'Compare'>;
+      readonly conditions: readonly Outgoing<'Compare'>[];
     };
 
 export type OperationOf<Kind extends StoreOperation['kind']> = Extract<

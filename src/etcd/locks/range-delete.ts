@@ -35,6 +35,9 @@ import type { WriteResponse } from '../writes/idempotency-keys.js';
 import type { Writer, Written } from '../writes/writer.js';
 import { keyPages, type RangeReader, retryOnCompaction } from './lock-keys.js';
 
+/** The visible parts of a range, in key order (`protocol/reserved-keys.ts`). */
+type Spans = readonly EtcdSpan[];
+
 export interface Deleted {
   readonly revision: number;
   readonly deleted: number;
@@ -65,16 +68,47 @@ export class RangeDelete {
   }
 
   /**
-   * Deletes the span, possibly in several revisions. An error after a partial delete has an unknown
+   * Deletes the spans, possibly in several revisions. An error after a partial delete has an unknown
    * outcome.
    */
-  async run(span: EtcdSpan): Promise<Deleted> {
-    try {
-      await this.#inTransactions(span).catch((error) => {
+  run(spans: Spans): Promise<Deleted> {
+    return this.#resultOf(async () => {
+      try {
+        await this.#inTransactions(spans);
+      } catch (error) {
         if (etcdErrorIn(error) !== 'full') throw error;
         this.#mayHaveBegun = true;
-        return this.#oneByOne(span);
-      });
+        await this.#oneByOne((await this.#piecesOf(spans)).pieces);
+      }
+    });
+  }
+
+  /** Deletes spans without lock keys from an etcd that has rejected a transaction as full. */
+  runOnFullEtcd(spans: Spans): Promise<Deleted> {
+    return this.#resultOf(() => this.#oneByOne(spans));
+  }
+
+  /**
+   * Deletes the spans in a single transaction with the write's other operations (`guards`), however
+   * many attempts that takes.
+   */
+  async runGuarded(guards: readonly StoreOperation[], spans: Spans): Promise<Written> {
+    await this.#expiry.deleteIn(spans, 'overwrite').catch(notWritten);
+    const conditions = noLockIn(spans, await this.#guessEmpty(spans));
+    for (let pieces: EtcdOperation = { kind: 'pieces', spans, conditions }; ;) {
+      const written = await this.#writer.commit([...guards, pieces], this.#remaining());
+      // A failure with entries means that one of `guards` failed, which is final. Without entries,
+      // a condition of the pieces failed, so read the range and try again.
+      if (written.succeeded || written.entries.length > 0) return written;
+      const read = await this.#piecesOf(spans);
+      const unchanged = spans.map((span) => notCreatedAfter(span, read.revision));
+      pieces = { kind: 'pieces', spans: read.pieces, conditions: unchanged };
+    }
+  }
+
+  async #resultOf(remove: () => Promise<void>): Promise<Deleted> {
+    try {
+      await remove();
       return { revision: this.#revision, deleted: this.#deleted };
     } catch (error) {
       if (!this.#mayHaveBegun) throw error;
@@ -85,39 +119,35 @@ export class RangeDelete {
     }
   }
 
-  /**
-   * Deletes the span in a single transaction with the write's other operations (`guards`), however
-   * many attempts that takes.
-   */
-  async runGuarded(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
-    await this.#expiry.deleteIn([span], 'overwrite').catch(notWritten);
-    let pieces = {
-      kind: 'pieces',
-      spans: [span],
-      condition: noValueIsEmpty(span),
-    } as EtcdOperation;
-    for (;;) {
-      const written = await this.#writer.commit([...guards, pieces], this.#remaining());
-      // A failure with entries means that one of `guards` failed, which is final. Without entries,
-      // the condition of the pieces failed, so read the range and try again.
-      if (written.succeeded || written.entries.length > 0) return written;
-      const { revision, pieces: spans } = await this.#piecesOf(span);
-      pieces = { kind: 'pieces', spans, condition: notCreatedAfter(span, revision) };
+  /** Returns which spans are probably empty. A single span is assumed to have keys. */
+  async #guessEmpty(spans: Spans): Promise<boolean[]> {
+    if (spans.length === 1) return [false];
+    const counts = await Promise.all(spans.map((span) => this.#countAt([span], 0)));
+    return counts.map((count) => count === 0);
+  }
+
+  /** Deletes the spans as they are. Resolves to false if they have an empty value or a due key. */
+  async #whole(spans: Spans): Promise<boolean> {
+    for (let isEmpty = await this.#guessEmpty(spans); ;) {
+      const { succeeded, responses = [] } = await this.#send(spans, {
+        compare: [...noLockIn(spans, isEmpty), ...spans.map((span) => this.#expiry.noneDue(span))],
+        success: spans.map((deleteRange) => ({ deleteRange })),
+        // Count the keys, to detect a wrong guess about which spans are empty.
+        failure: spans.map((span) => ({ range: { ...span, countOnly: true } })),
+      });
+      const found = spans.map((_, at) => responses[at]?.range?.count === 0);
+      if (succeeded || found.every(Boolean)) return true;
+      if (found.every((one, at) => one === isEmpty[at])) return false;
+      isEmpty = found;
     }
   }
 
-  async #inTransactions(span: EtcdSpan): Promise<void> {
-    const { succeeded, responses } = await this.#send(span, {
-      compare: [noValueIsEmpty(span), this.#expiry.noneDue(span)],
-      success: [{ deleteRange: span }],
-      // The comparison also fails for an empty range, so count the keys to detect that case.
-      failure: [{ range: { ...span, countOnly: true } }],
-    });
-    if (succeeded || responses?.[0]?.range?.count === 0) return;
-    await this.#expiry.deleteIn([span], 'overwrite').catch(notWritten);
+  async #inTransactions(spans: Spans): Promise<void> {
+    if (await this.#whole(spans)) return;
+    await this.#expiry.deleteIn(spans, 'overwrite').catch(notWritten);
     const { limits } = this.#connection;
     for (let attempts = 0; attempts < limits.strictAttemptsMax; attempts += 1) {
-      const { revision, pieces } = await this.#piecesOf(span);
+      const { revision, pieces } = await this.#piecesOf(spans);
       if (pieces.length === 0) return;
       // The atomic attempts may use only a quarter of the call's timeout.
       const hasTime = this.#remaining().timeoutMs >= 0.75 * this.#call.timeoutMs;
@@ -126,10 +156,12 @@ export class RangeDelete {
         pieces.map((deleteRange) => ({ deleteRange })),
         limits,
       );
-      const compare = [notCreatedAfter(span, revision)];
-      if ((await this.#send(span, { compare, success, failure: [] })).succeeded) return;
+      const compare = spans.map((span) => notCreatedAfter(span, revision));
+      if ((await this.#send(spans, { compare, success, failure: [] })).succeeded) return;
     }
-    for (let left: EtcdSpan | undefined = span; left;) left = await this.#piecewise(left);
+    for (const span of spans) {
+      for (let left: EtcdSpan | undefined = span; left;) left = await this.#piecewise(left);
+    }
   }
 
   /**
@@ -137,7 +169,7 @@ export class RangeDelete {
    * any.
    */
   async #piecewise(span: EtcdSpan): Promise<EtcdSpan | undefined> {
-    const { revision, pieces } = await this.#piecesOf(span);
+    const { revision, pieces } = await this.#piecesOf([span]);
     const { limits } = this.#connection;
     const left: EtcdSpan[] = [];
     while (pieces.length > 0) {
@@ -146,7 +178,7 @@ export class RangeDelete {
         some.map((piece) => unlessLocked(piece, revision)),
         limits,
       );
-      const { responses } = await this.#send(span, { compare: [], success, failure: [] });
+      const { responses } = await this.#send([span], { compare: [], success, failure: [] });
       const results = responses?.flatMap(({ txn }) => txn?.responses ?? []) ?? [];
       left.push(...some.filter((_, at) => deletesIn(results.slice(at, at + 1)).length === 0));
     }
@@ -157,13 +189,13 @@ export class RangeDelete {
    * Deletes the pieces unconditionally, for a full etcd, which may reject every transaction. This
    * is safe because it accepts no new lock keys either.
    */
-  async #oneByOne(span: EtcdSpan): Promise<void> {
-    for (const piece of (await this.#piecesOf(span)).pieces) {
-      await this.#send(piece, { compare: [], success: [{ deleteRange: piece }], failure: [] });
+  async #oneByOne(pieces: Spans): Promise<void> {
+    for (const piece of pieces) {
+      await this.#send([piece], { compare: [], success: [{ deleteRange: piece }], failure: [] });
     }
   }
 
-  async #send(span: EtcdSpan, transaction: EtcdTransaction): Promise<WriteResponse> {
+  async #send(spans: Spans, transaction: EtcdTransaction): Promise<WriteResponse> {
     return await withAttempts(async (attempts) => {
       const response = await this.#writer.send(transaction, this.#remaining, attempts);
       const { succeeded, revision, responses } = response;
@@ -171,36 +203,39 @@ export class RangeDelete {
       if (!succeeded) return response;
       this.#deleted += responses
         ? deletesIn(responses).reduce((sum, { deleted }) => sum + deleted, 0)
-        : (await this.#countAt(span, revision - 1)) - (await this.#countAt(span, revision));
+        : (await this.#countAt(spans, revision - 1)) - (await this.#countAt(spans, revision));
       this.#mayHaveBegun = true;
       return response;
     });
   }
 
-  async #countAt(span: EtcdSpan, revision: number): Promise<number> {
-    return (await this.#read({ ...span, revision, countOnly: true })).count;
+  async #countAt(spans: Spans, revision: number): Promise<number> {
+    const reads = spans.map((span) => this.#read({ ...span, revision, countOnly: true }));
+    return (await Promise.all(reads)).reduce((sum, { count }) => sum + count, 0);
   }
 
   /**
-   * Reads the span and splits it into pieces without lock keys. A piece stops at the data key
+   * Reads the spans and splits them into pieces without lock keys. A piece stops at the data key
    * nearest to a lock key, because new waiters add their keys next to the existing ones.
    */
-  #piecesOf(span: EtcdSpan): Promise<{ readonly revision: number; readonly pieces: EtcdSpan[] }> {
+  #piecesOf(spans: Spans): Promise<{ readonly revision: number; readonly pieces: EtcdSpan[] }> {
     return retryOnCompaction(async () => {
       const pieces: EtcdSpan[] = [];
       let revision = 0;
-      let first: Uint8Array | undefined = span.key;
-      let last: Uint8Array | undefined;
-      for await (const page of keyPages(this.#read, span, 0, this.#connection.limits)) {
-        revision = page.revision;
-        for (const kv of page.kvs) {
-          const isLock = page.locks.has(kv);
-          if (isLock && first && last) pieces.push(spanFrom(first, last));
-          first = isLock ? undefined : (first ?? kv.key);
-          last = isLock ? undefined : kv.key;
+      for (const span of spans) {
+        let first: Uint8Array | undefined = span.key;
+        let last: Uint8Array | undefined;
+        for await (const page of keyPages(this.#read, span, revision, this.#connection.limits)) {
+          revision = page.revision;
+          for (const kv of page.kvs) {
+            const isLock = page.locks.has(kv);
+            if (isLock && first && last) pieces.push(spanFrom(first, last));
+            first = isLock ? undefined : (first ?? kv.key);
+            last = isLock ? undefined : kv.key;
+          }
         }
+        if (first && last) pieces.push({ key: first, rangeEnd: span.rangeEnd });
       }
-      if (first && last) pieces.push({ key: first, rangeEnd: span.rangeEnd });
       if (this.#deleted === 0) this.#revision = revision;
       return { revision, pieces };
     });
@@ -208,6 +243,14 @@ export class RangeDelete {
 }
 
 type Operation = Outgoing<'RequestOp'>;
+
+/**
+ * Returns comparisons that prove that the spans have no lock key. `noValueIsEmpty` fails for a span
+ * without keys, so such a span must instead still be empty.
+ */
+function noLockIn(spans: Spans, isEmpty: readonly boolean[]): Outgoing<'Compare'>[] {
+  return spans.map((span, at) => (isEmpty[at] ? notCreatedAfter(span, 0) : noValueIsEmpty(span)));
+}
 
 /**
  * Builds a nested transaction that deletes a piece unless it may contain a lock key. The piece had

@@ -15,12 +15,14 @@ import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/
 import { oneEntry } from '../../api/pages.js';
 import type { StoreEntry } from '../../api/store.js';
 import { Contender } from '../../api/transactions/contention.js';
+import { rangeGuards } from '../../api/visible-ranges.js';
 import { bytesOfWrite } from '../../api/write-limits.js';
 import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
 import { movedValue } from '../../api/writes/move.js';
 import { checkOf, type Outcome, setOf } from '../../api/writes/write.js';
 import { optionError } from '../../base/options/options.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
+import { partWith, visiblePartsOf } from '../../protocol/reserved-keys.js';
 import type { HeadReader } from './head-reader.js';
 import { type PlanEngine, readLatest } from './plan-engine.js';
 
@@ -41,8 +43,8 @@ interface Rename {
 interface Head {
   readonly renames: readonly Rename[];
   readonly hasMore: boolean;
-  /** Fails if a key in the head has been added, deleted or changed since the read. */
-  readonly guard: StoreOperation;
+  /** These fail if a key in the head has been added, deleted or changed since the read. */
+  readonly guards: readonly StoreOperation[];
 }
 
 /** etcd's default request size limit (`--max-request-bytes`). */
@@ -89,12 +91,13 @@ class MovePlan {
 
   /**
    * Returns how many keys one commit can move. Each key needs two checks and two writes. Each lock
-   * needs one check, and so may each of the other writes.
+   * and each visible part of the prefix needs one check, and so may each of the other writes.
    */
   #limit(): number {
     const { operationsMax } = this.#engine;
     const ofWrites = this.#writes.filter(needsCheck).length;
-    const checks = this.#checks.length + ofWrites + (this.#left().lock?.length ?? 0) + 2;
+    const parts = visiblePartsOf(spanOf({ prefix: this.#move.from }, anyKey)).length;
+    const checks = this.#checks.length + ofWrites + (this.#left().lock?.length ?? 0) + parts + 1;
     const capacity = (operationsMax - Math.max(checks, this.#writes.length)) >> 1;
     if (capacity >= 1) return Math.min(capacity, this.#move.limit);
     throw optionError(
@@ -127,21 +130,23 @@ class MovePlan {
     const last = hasMore ? seen.at(-1) : undefined;
     const { end } = last ? spanOfKey(keyBytes(last.key, anyKey)) : spanOf({ prefix }, anyKey);
     const span = { start: prefix, end };
-    const guard = { kind: 'range', span, revision: page.revision, count: seen.length } as const;
-    return { renames, hasMore, guard };
+    const parts = visiblePartsOf(span);
+    const byPart = Map.groupBy(seen, ({ key }) => partWith(parts, keyBytes(key, anyKey)));
+    const counts = parts.map((_, at) => byPart.get(at)?.length ?? 0);
+    return { renames, hasMore, guards: rangeGuards(span, page.revision, counts) };
   }
 
   /**
    * Makes one commit attempt. Resolves to `undefined` if something changed and the plan must read
    * again.
    */
-  async #try({ renames, hasMore, guard }: Head): Promise<Outcome | undefined> {
+  async #try({ renames, hasMore, guards: ofHead }: Head): Promise<Outcome | undefined> {
     const engine = this.#engine;
     const tooLong = renames.find(({ to }) => to.length > engine.keyBytesMax);
     const guards = [
       ...this.#checks,
       ...renames.flatMap(({ to, name }) => checkOf(to, this.#replaced.get(name)?.revision ?? 0)),
-      guard,
+      ...ofHead,
     ];
     // If a new key is too long, still commit the guards. As in the state machine, a failed check
     // takes precedence over that error.

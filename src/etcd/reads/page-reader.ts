@@ -71,7 +71,7 @@ export class PageReader {
     const isStale = call.consistency === 'stale';
     for (let restarts = 0; ;) {
       const expiry = new Expiry(connection, { remaining, atMs, isStale });
-      if (isLatest && query.isReverse) this.#reverseReaders.delete(call);
+      if (isLatest) this.#reverseReaders.delete(call);
       let page: Page;
       try {
         page = await this.#filtered(query, call, expiry);

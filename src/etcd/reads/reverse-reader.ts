@@ -32,6 +32,8 @@ export class ReverseReader {
   #pieces: Piece[] = [];
   /** The revision at which the pieces were counted, or 0 before the first page. */
   #revision = 0;
+  /** The start of the range. It changes when a read moves on to the next visible part. */
+  #start: Uint8Array = new Uint8Array(0);
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -51,6 +53,8 @@ export class ReverseReader {
       const first = { ...span, revision, serializable, limit: 1, keysOnly: true };
       return this.#connection.call('range', first, remaining());
     };
+    if (Buffer.compare(request.key, this.#start) !== 0) this.#revision = 0;
+    this.#start = request.key;
     if (this.#revision === 0) {
       const whole = await probe({ key: request.key, rangeEnd }, request.revision);
       if (whole.kvs.length === 0) return whole;

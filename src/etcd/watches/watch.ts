@@ -36,6 +36,8 @@ export interface WatchView {
    * too.
    */
   readonly filter?: WatchFilter | undefined;
+  /** Identifies the keys whose changes are not delivered. */
+  readonly skips?: ((key: Uint8Array) => boolean) | undefined;
   /** Aborted when the store is closed. */
   readonly closing?: AbortSignal;
   /** Called with 1 when the watch starts, and with -1 when it finishes. */
@@ -173,7 +175,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
       for (let { value } = await first; ; { value } = await this.#incoming.next()) {
         this.#controller.signal.throwIfAborted();
         const events = value.events.filter(({ kv }) => (kv?.modRevision ?? 0) >= this.#next);
-        yield* this.#revisionsOf(events, await this.#view.filter?.locksIn(events, this.#readRange));
+        const { filter, skips } = this.#view;
+        const own = skips ? events.filter(({ kv }) => !kv || !skips(kv.key)) : events;
+        yield* this.#revisionsOf(own, await filter?.locksIn(own, this.#readRange));
+        this.#next = Math.max(this.#next, (events.at(-1)?.kv?.modRevision ?? 0) + 1);
       }
     } catch (error) {
       if (!this.#isReturned) throw error;

@@ -94,7 +94,7 @@ export class Conditions {
   }
 
   #add(one: EtcdOperation, found: Found | undefined): void {
-    if (one.kind === 'pieces') this.#others.push(one.condition);
+    if (one.kind === 'pieces') this.#others.push(...one.conditions);
     if (one.kind === 'lock') {
       const { key, createRevision } = keyOfLock(one.lock);
       this.#others.push(createdAt(key, createRevision));

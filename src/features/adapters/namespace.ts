@@ -20,6 +20,7 @@ import { isRaftError } from '../../base/errors.js';
 import { invalidValue, type Option, protective } from '../../base/options/options.js';
 import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.js';
 import { valueTooLarge } from '../../protocol/encoding/value-errors.js';
+import type { ReservedName } from '../../protocol/reserved-keys.js';
 import { shortText } from '../shared/arguments.js';
 
 /** An open store, with its codec and size limits. */
@@ -68,7 +69,7 @@ export const namespaceOption: Option<string> = protective(
   "Pass the name that keeps this adapter's data apart from that of others, or omit the option.",
 );
 
-export function prefixOf(adapter: string, namespace: string): string {
+export function prefixOf(adapter: ReservedName, namespace: string): string {
   return `${adapter}/${namespace.replace(/[%/]/g, encodeURIComponent)}/`;
 }
 

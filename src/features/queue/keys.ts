@@ -41,14 +41,16 @@
  *     meta/stopping/GROUP           the handler of the group's cancelled job is still running
  *     meta/worker/WORKER            a live worker; expires with the worker's lease
  */
+
 import { createHash } from 'node:crypto';
+import { reservedPrefixes } from '../../protocol/reserved-keys.js';
 import { escapedName } from '../shared/arguments.js';
 import type { JobState } from './types/index.js';
 
 /** The prefix of all keys of all queues. */
-export const featurePrefix = 'balsa-queue/';
+export const featurePrefix: string = reservedPrefixes.queue;
 
-export const rootPrefix = 'balsa-queue/v1/';
+export const rootPrefix: string = `${featurePrefix}v1/`;
 
 /**
  * The version of the key layout. Each version only adds keys and fields, and keeps the prefix, so

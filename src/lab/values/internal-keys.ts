@@ -10,7 +10,7 @@ import { featurePrefix as queuePrefix } from '../../features/queue/keys.js';
 /** The feature that an internal key belongs to. `once` denotes the idempotency records. */
 export type KeyOwner = 'queue' | 'cache' | 'once';
 
-export const internalPrefixes: Readonly<Record<KeyOwner, string>> = {
+const internalPrefixes: Readonly<Record<KeyOwner, string>> = {
   queue: queuePrefix,
   cache: cachePrefix,
   once: onceRange.prefix,

@@ -18,8 +18,10 @@ import {
   moveKeysMax,
   overlap,
 } from '../../protocol/prefix.js';
+import { visiblePartsOf } from '../../protocol/reserved-keys.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import type { Contents } from '../contents.js';
+import type { KeyCursor } from '../keys/key-index.js';
 import type { ByteSource } from '../keys/key-table.js';
 import type { Records } from '../keys/records.js';
 import { valueBytesOf, valueStartOf } from '../keys/version.js';
@@ -35,6 +37,8 @@ export interface MoveSelection {
   tooLongBytes: number;
 }
 
+/** From this data format on, a move skips the records of queues, caches and adapters. */
+const skippingFormat = 9;
 /** The longest key that a command can encode. */
 const keyBytesMax = 0xffff;
 /**
@@ -66,13 +70,20 @@ export function* selectKeysToMove(
   const limit = Math.min(move.argument(0) || 0, moveKeysMax);
   const longest = Math.min(move.argument(1) || 0, keyBytesMax);
   const longer = to.length - from.length;
-  const end = bufferOf(afterPrefix(from) as Uint8Array);
-  const range = { start: records.from(from).start, end: records.from(end).start };
+  const span = { start: from, end: afterPrefix(from) };
+  const seek = (key: Uint8Array): KeyCursor['start'] => records.from(bufferOf(key)).start;
+  const ranges = (move.format >= skippingFormat ? visiblePartsOf(span) : [span]).map((part) => {
+    return { start: seek(part.start), end: seek(part.end as Uint8Array) };
+  });
   const head: MoveSelection = { keys: [], hasMore: false, tooLongBytes: 0 };
-  for (let bytesLeft = moveBytesMax; ;) {
+  let bytesLeft = moveBytesMax;
+  for (let range = ranges.shift(); range;) {
     while (!records.skipDeleted(range)) if (budget.spend(blockSteps)) yield;
     const key = records.next(range);
-    if (key === 0) return head;
+    if (key === 0) {
+      range = ranges.shift();
+      continue;
+    }
     const keyBytes = records.keyBytes(key) + longer;
     bytesLeft -= entryBytes(keyBytes, valueBytesOf(records.memory, records.newest(key)));
     head.hasMore = head.keys.length >= limit || (bytesLeft < 0 && head.keys.length > 0);
@@ -81,6 +92,7 @@ export function* selectKeysToMove(
     head.keys.push(key);
     if (budget.spend()) yield;
   }
+  return head;
 }
 
 /** Returns the total number of bytes by which the move lengthens the keys. May be negative. */

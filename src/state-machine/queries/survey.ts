@@ -6,9 +6,11 @@
  * The store changes between iterations, so a result does not reflect any single revision. Keys are
  * represented as strings with one character per byte (latin1).
  */
+
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { onceStart } from '../../protocol/once-keys.js';
 import { afterPrefix } from '../../protocol/prefix.js';
+import { reservedPrefixes } from '../../protocol/reserved-keys.js';
 import { leaseOf, revisionOf, valueBytesOf, versionBytes } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
 import type { StateMachine } from '../state-machine.js';
@@ -77,8 +79,8 @@ export function* surveyPrefixes(
 }
 
 /**
- * Lists up to `limit` keys under `prefix`, starting at `from`. Idempotency records and the keys
- * under `deeper` are left out, unless `prefix` itself lies among them.
+ * Lists up to `limit` keys under `prefix`, starting at `from`. balsa's records and the keys under
+ * `deeper` are left out, unless `prefix` itself lies among them.
  */
 export function* listKeys(
   machine: StateMachine,
@@ -86,7 +88,8 @@ export function* listKeys(
   clockMs: number,
 ): Work<KeyFacts[]> {
   const prefix = bytesOf(query.prefix);
-  const hidden = [onceStart, bytesOf(query.deeper)].filter(({ length }) => length > prefix.length);
+  const others = [query.deeper, ...Object.values(reservedPrefixes)].map(bytesOf);
+  const hidden = [onceStart, ...others].filter(({ length }) => length > prefix.length);
   const rows: KeyFacts[] = [];
   let from: Buffer | undefined = query.from > query.prefix ? bytesOf(query.from) : prefix;
   const visit = (key: Address, version: Address): boolean => {

@@ -5,7 +5,9 @@
  * The node sends the hint after the response. It is not part of the response, which sessions cache,
  * and therefore not part of the replicated state.
  */
+
 import { keyText } from '../../protocol/key-text.js';
+import { reservedPrefixes } from '../../protocol/reserved-keys.js';
 import type { State } from '../state.js';
 import { type Occupant, occupantsOf, type StoredJobState } from './occupants.js';
 
@@ -79,7 +81,7 @@ function sentenceOf(occupant: Occupant): string[] {
     "of the store's space is used by";
   if (occupant.kind === 'prefix') {
     const prefix = textOf(occupant.prefix);
-    const advice = prefix === 'balsa-cache/' ? cacheAdvice : '';
+    const advice = prefix === reservedPrefixes.cache ? cacheAdvice : '';
     return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'${advice}.`];
   }
   const [jobs, advice] = jobAdvice[occupant.state];

@@ -6,7 +6,9 @@
  * A key may be a secret, such as a session id, so only its first segment is ever reported. Prefixes
  * are strings with one character per byte (latin1).
  */
+
 import { afterPrefix } from '../../protocol/prefix.js';
+import { reservedPrefixes } from '../../protocol/reserved-keys.js';
 import { storeBytesDefault } from '../capacity.js';
 import type { Contents } from '../contents.js';
 import type { Records } from '../keys/records.js';
@@ -14,7 +16,7 @@ import type { Address } from '../memory/memory.js';
 import { type KeyCount, sampleKeys } from './key-sample.js';
 
 /** A queue's keys continue with `NAME/STATE/` after this prefix (docs/internals/formats.md). */
-const queuesPrefix = 'balsa-queue/v1/';
+const queuesPrefix = `${reservedPrefixes.queue}v1/`;
 const jobStates = ['failed', 'completed', 'waiting', 'blocked', 'delayed', 'active'] as const;
 export type StoredJobState = (typeof jobStates)[number];
 

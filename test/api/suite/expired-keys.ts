@@ -11,6 +11,8 @@ import { all, type Fact, inShort, until } from './stage.js';
 const ttlMs = 20;
 const prefix = 'k/';
 const [before, key, after] = ['k/a', 'k/b', 'k/c'];
+/** A range with several visible parts, of which the keys are not in the first. */
+const wide = { gt: 'b', lt: 'm' };
 
 type Case = readonly [
   call: (store: Store, revision: number) => Promise<unknown>,
@@ -40,6 +42,9 @@ export const callsOnExpiredKey: Record<string, Case> = {
     [after, before],
   ],
   count: [(store) => store.count({ prefix }), 2],
+  'keys across reserved prefixes': [(store) => all(store.keys(wide)), [before, after]],
+  'count across reserved prefixes': [(store) => store.count(wide), 2],
+  'delete across reserved prefixes': [async (store) => (await store.delete(wide)).deleted, 2],
   expire: [(store) => store.expire(key, 60_000), false],
   persist: [(store) => store.persist(key), false],
   keepTtl: [(store) => succeeds(store.set(key, 1, { keepTtl: true })), false],

@@ -13,6 +13,7 @@ import {
 } from '../../../src/cli/commands/migrate/store-copy.js';
 import { type Cluster, createCluster, onceRange } from '../../../src/index.js';
 import { soak, test } from '../../support/soak.js';
+import { allKeys } from '../../support/whole-store.js';
 
 const quiet = { signal: new AbortController().signal, reportProgress: () => undefined };
 
@@ -195,3 +196,15 @@ test.serial(
     t.like([await textsIn(early), await textsIn(late)], [{ b: 'theirs' }, { a: 'theirs' }]);
   },
 );
+
+test.serial('the records of queues, caches and adapters are copied and replaced', async (t) => {
+  const keys = ['a', 'balsa-cache/v1/c/e', 'balsa-queue/v1/q/id/1', 'keyv/n/1', 'keyv6/n/1', 'z'];
+  const source = await storeWith(keys.map((key) => [key, 'new']));
+  const target = await storeWith([['express-session/n/1', 'old']]);
+
+  const copied = await copy(source, target);
+
+  t.like(copied, { set: keys.length, deleted: 1 });
+  t.deepEqual(await Array.fromAsync(allKeys(target)), keys);
+  t.like(await totalsOf(target, quiet), { keys: keys.length, digest: copied.source.digest });
+});

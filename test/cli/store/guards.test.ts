@@ -2,10 +2,12 @@
  * Tests how `balsa set` and `balsa delete` protect TTLs and the internal keys of queues and caches.
  * It also covers two edge cases of key arguments.
  */
+
 import { Readable } from 'node:stream';
 import test from 'ava';
 import { openCache } from '../../../src/features/cache/index.js';
 import { openQueue } from '../../../src/features/queue/index.js';
+import { allKeys, countAll } from '../../support/whole-store.js';
 import { newPlace } from './stores.js';
 
 test.serial('balsa set keeps a TTL or lease, unless a flag changes it @slow', async (t) => {
@@ -32,13 +34,13 @@ test.serial('internal keys change only with --allow-internal, even in a range @s
   await openCache(cluster, 'pages', { bytesMax: 2 ** 20 }).set('a', 1);
   await cluster.setMany(Object.entries({ a: 1, banana: 2, z: 3 }), { once: 'first' });
   const [job] = await Readable.from(cluster.keys({ prefix: 'balsa-queue/' })).toArray();
-  const count = await cluster.count();
+  const count = await countAll(cluster);
   const cases = [
     [['set', job, '1'], /"balsa queue"/],
     [['delete', job], /"balsa queue"/],
     [['delete', '--prefix', 'balsa-queue/v1/mails/'], /"balsa queue"/],
-    [['delete', '--gt', 'a'], /"balsa queue"/],
-    [['delete', '--lt', 'balsa-d'], /"balsa cache"/],
+    [['delete', '--gt', 'balsa-queue/'], /"balsa queue"/],
+    [['delete', '--gte', 'balsa-cache/', '--lt', 'c'], /"balsa cache"/],
     [['delete', '--quoted', '--prefix', '"\\udcff\\udcff\\udcffonce/f"'], /--once-records/],
   ] as const;
 
@@ -47,10 +49,14 @@ test.serial('internal keys change only with --allow-internal, even in a range @s
     t.is(exitCode, 2, words.join(' '));
     t.regex(stderr, message);
   }
-  t.is(await cluster.count(), count);
-  t.is((await place.run('delete', '--gte', 'banana')).stdout, '2\n');
-  await place.run('delete', '--prefix', 'b', '--allow-internal');
-  t.deepEqual(await Readable.from(cluster.keys()).toArray(), ['a']);
+  t.is(await countAll(cluster), count);
+  t.is((await place.run('keys')).stdout, 'a\nbanana\nz\n');
+  t.is((await place.run('delete', '--gt', 'a')).stdout, '2\n');
+  t.is(await countAll(cluster), count - 2);
+  for (const prefix of ['balsa-cache/', 'balsa-queue/']) {
+    await place.run('delete', '--prefix', prefix, '--allow-internal');
+  }
+  t.deepEqual(await Readable.from(allKeys(cluster)).toArray(), ['a']);
   t.like(await place.run('delete', '--prefix', 'b'), { exitCode: 0, stdout: '0\n' });
 });
 

@@ -3,12 +3,14 @@
  * stores their entries in a size-limited cache. The cache splits a large value into several keys,
  * called chunks.
  */
+
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { openStore, type Store } from '../../../src/index.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
+import { allKeys, countAll, deleteAll } from '../../support/whole-store.js';
 import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
 import {
   freezeWallClock,
@@ -127,16 +129,16 @@ onEachKeyv(
       t.deepEqual(await read(), [undefined, undefined, 'first']);
 
       await deploy().delete('set');
-      t.deepEqual([await deploy(bytesMax).get('set'), await store.count()], [undefined, 1]);
+      t.deepEqual([await deploy(bytesMax).get('set'), await countAll(store)], [undefined, 1]);
 
       for (const clearing of [first, second]) {
         await Promise.all([first.set('plain', 'v'), second.set('cached', 'v')]);
         await clearing.clear();
         // Reporting cache hits may recreate the cache's state key.
-        const left = (await listOf(store.keys())).filter((key) => !key.endsWith('/state'));
+        const left = (await listOf(allKeys(store))).filter((key) => !key.endsWith('/state'));
         t.deepEqual(left, []);
       }
-      await store.delete({ prefix: '' });
+      await deleteAll(store);
     }
   },
 );

@@ -76,7 +76,9 @@ test('an adapter loaded with require() works on a store loaded with import, and 
       await Promise.all([limiter.increment('k'), sessions.set('k', {}), keyv.set('k', 'v')]);
       await db.put('k', 'v');
       await Promise.all([fastify.set('f', {}), driver.setItem('k', 'v')]);
-      console.log(await store.count() === 7);
+      const prefixes = ['express-rate-limit/', 'express-session/', 'keyv/', 'level/', 'unstorage/'];
+      const counts = await Promise.all(prefixes.map((prefix) => store.count({ prefix })));
+      console.log(counts.reduce((sum, count) => sum + count) === 7);
       console.log(sessions instanceof require('express-session').Store);
       console.log(db instanceof require('abstract-level').AbstractLevel);
       const { sockets } = new (await other('socket.io')).Server({ adapter });

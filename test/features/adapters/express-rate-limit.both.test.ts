@@ -3,12 +3,14 @@
  * represent several processes. The limiter counts each client's requests within a window of
  * `windowMs`.
  */
+
 import { once } from 'node:events';
 import test from 'ava';
 import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
 import { createCluster, type Store } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 import { soak, times } from '../../support/soak.js';
+import { countAll } from '../../support/whole-store.js';
 import {
   emptied,
   freezeWallClock,
@@ -192,7 +194,7 @@ soak(
       }),
     );
 
-    t.true((await store.count()) > 0);
+    t.true((await countAll(store)) > 0);
     await emptied(store);
   },
 );

@@ -3,11 +3,13 @@
  * applications do. Some tests also cover `FastifySessionStore`. Fastify saves a session with
  * `compareAndSet()`, passing the generation (a version tag) that it last read.
  */
+
 import test from 'ava';
 import { SessionStore } from '../../../src/features/adapters/express-session.js';
 import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.js';
 import { openStore } from '../../../src/index.js';
 import { soak, times } from '../../support/soak.js';
+import { countAll } from '../../support/whole-store.js';
 import {
   checkExpiry,
   freezeWallClock,
@@ -265,7 +267,7 @@ onEachStore('clear deletes the sessions of one namespace', async (t, store) => {
 
   for (const [at, sessions] of all.entries()) {
     await sessions.clear();
-    t.is(await store.count(), all.length - at - 1);
+    t.is(await countAll(store), all.length - at - 1);
   }
 });
 
@@ -283,7 +285,7 @@ onEachStore(
     t.is(await sessions.length(), hundreds * 100);
     t.is(new Set((await sessions.all()).map(({ id }) => id)).size, hundreds * 100);
     await sessions.clear();
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
   },
 );
 

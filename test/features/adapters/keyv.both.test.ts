@@ -1,6 +1,8 @@
 /** Tests `KeyvStore`, the adapter for Keyv, in cases that Keyv's own test suite does not cover. */
+
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import { times } from '../../support/soak.js';
+import { countAll } from '../../support/whole-store.js';
 import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
 import {
   checkExpiry,
@@ -23,7 +25,7 @@ onEachKeyv(
       t.is(await keyv.get('b:key'), at);
       t.is((await listOf(keyv.iterator())).length, 1);
       await keyv.clear();
-      t.is(await store.count(), all.length - at - 1);
+      t.is(await countAll(store), all.length - at - 1);
     }
   },
 );
@@ -41,7 +43,7 @@ onEachKeyv(
     const byKey = ([a], [b]): number => (a < b ? -1 : 1);
     t.deepEqual((await listOf(keyv.iterator())).sort(byKey), entries.toSorted(byKey));
     t.deepEqual(await keyv.get([...keys, 'no']), [...new Map(entries).values(), undefined]);
-    t.deepEqual([await keyv.delete(keys), await store.count()], [allDeleted(major, keys), 0]);
+    t.deepEqual([await keyv.delete(keys), await countAll(store)], [allDeleted(major, keys), 0]);
     t.deepEqual(await keyv.get([]), []);
   },
 );
@@ -59,7 +61,7 @@ onEachKeyv(
 
     for (const ttl of ttls) await keyv.set(String(ttl), 'v', ttl);
 
-    t.is(await store.count(), keepsZero ? 5 : 4);
+    t.is(await countAll(store), keepsZero ? 5 : 4);
     pass(hourMs);
     t.deepEqual(await has(), [false, true, true, true, true, keepsZero]);
     // Keyv 6 rounds the expiry time up, and keeps an entry until that millisecond has passed.
@@ -101,7 +103,7 @@ onEachKeyv(
 
     t.true(results.length === length + 1 && results.every((result) => result === true));
     t.is((await keyv.get(keys)).join(), keys.join());
-    t.deepEqual([await keyv.delete(keys), await store.count()], [allDeleted(major, keys), 0]);
+    t.deepEqual([await keyv.delete(keys), await countAll(store)], [allDeleted(major, keys), 0]);
   },
 );
 
@@ -116,7 +118,7 @@ onEachKeyv(
     await keyv.disconnect();
 
     t.deepEqual(codes, ['RAFT_VALUE_TOO_LARGE']);
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
     t.throws(() => open({ namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
   },
 );
@@ -169,7 +171,7 @@ soakOnEachStore(
     );
     await pages.set('old', 'new');
     t.deepEqual(
-      [await separate({ namespace: 'pages' }).get('old'), await store.count()],
+      [await separate({ namespace: 'pages' }).get('old'), await countAll(store)],
       ['new', 3],
     );
     t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);

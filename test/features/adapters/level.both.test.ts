@@ -2,12 +2,14 @@
  * Tests `BalsaLevel`, the abstract-level database, in cases that abstract-level's own test suite
  * does not cover.
  */
+
 import test from 'ava';
 import * as fc from 'fast-check';
 import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
 import { createCluster, openStore } from '../../../src/index.js';
 import { impostors } from '../../support/odd-objects.js';
 import { soak, times } from '../../support/soak.js';
+import { countAll } from '../../support/whole-store.js';
 import { nestedNamespaces, onEachStore } from './stores.js';
 
 const shared = { namespace: 'default' };
@@ -74,7 +76,7 @@ onEachStore('a namespace sees and clears only its own keys', async (t, store) =>
   for (const [at, db] of all.entries()) {
     t.deepEqual(await db.iterator({ reverse: true }).all(), [['b/key', String(at)]]);
     await db.clear();
-    t.is(await store.count(), all.length - at - 1);
+    t.is(await countAll(store), all.length - at - 1);
   }
 });
 
@@ -107,13 +109,13 @@ onEachStore(
 
     await t.throwsAsync(whole.batch(many), { code: 'RAFT_INVALID_OPTION', message });
     await t.throwsAsync(whole.batch(large), { code: 'RAFT_VALUE_TOO_LARGE', message });
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
     await split.batch(large);
-    t.is(await store.count(), 5);
+    t.is(await countAll(store), 5);
     await split.batch(many);
     t.is((await whole.keys().all()).length, 1_499);
     await whole.clear({ limit: 1_250 });
-    t.is(await store.count(), 249);
+    t.is(await countAll(store), 249);
     await t.throwsAsync(split.batch(puts(2, 'x'.repeat(2 ** 21))), {
       code: 'RAFT_VALUE_TOO_LARGE',
     });
@@ -140,7 +142,7 @@ onEachStore('close() waits for pending writes, and leaves the store open', async
   buffer.fill(0);
   await db.close();
 
-  t.is(await store.count(), 1);
+  t.is(await countAll(store), 1);
   await Promise.all([writing, db.open()]);
   t.deepEqual(await db.iterator().all(), [[Buffer.from([255]), Buffer.from([255])]]);
 });
@@ -212,7 +214,7 @@ onEachStore('clear rejects an invalid range, also on a sublevel', async (t, stor
     await db.clear(Object.create({ gt: 'a' }));
     t.is(await db.get('a'), '1');
     await db.clear({});
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
   }
   t.throws(() => new BalsaLevel(store, 'books'), refused);
 });

@@ -2,6 +2,7 @@
  * Runs an adapter test on each kind of store. `npm test` uses only an in-memory cluster, and the
  * soak run adds other codecs, a shared store and etcd.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
@@ -9,6 +10,7 @@ import { openStore, type Store } from '../../../src/index.js';
 import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
 import { sized, soak } from '../../support/soak.js';
+import { allEntries, allRanges, deleteAll } from '../../support/whole-store.js';
 
 export const hourMs = 3_600_000;
 
@@ -99,7 +101,7 @@ function onStores(list: typeof kinds, title: string, run: StoreTest, onCluster: 
     (kind === 'cluster' ? onCluster : register)(`${title} (${kind})`, async (t) => {
       if (!opened.has(kind)) opened.set(kind, open());
       const store = await opened.get(kind);
-      await store.delete({ prefix: '' });
+      await deleteAll(store);
       await run(t, store, kind);
     });
   }
@@ -123,10 +125,10 @@ export function freezeWallClock(t: ExecutionContext): (byMs: number) => void {
 
 /** Resolves when all keys in the store have expired or been deleted. */
 export async function emptied(store: Store): Promise<void> {
-  const { revision } = await store.atomic().commit();
-  if ((await store.count()) === 0) return;
-  for await (const _ of store.watch({}, { since: revision })) {
-    if ((await store.count()) === 0) return;
+  const { revision: since } = await store.atomic().commit();
+  for (const range of allRanges) {
+    await using changes = store.watch(range, { since });
+    while ((await store.count(range)) > 0) await changes.next();
   }
 }
 
@@ -141,7 +143,7 @@ export async function checkExpiry(
 ): Promise<void> {
   if (!kind.startsWith('etcd')) return await t.notThrowsAsync(write(20).then(() => emptied(store)));
   await write(hourMs);
-  const leases = (await listOf(store.entries())).map(({ leaseId }) => typeof leaseId);
+  const leases = (await listOf(allEntries(store))).map(({ leaseId }) => typeof leaseId);
   t.deepEqual(leases, ['string', 'string']);
 }
 

@@ -2,6 +2,7 @@
  * Tests the unstorage driver through unstorage itself, which is installed from
  * test/projects/frameworks.
  */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -11,6 +12,7 @@ import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
 import { openStore } from '../../../src/index.js';
 import { addPackages, emptyProject, link, root, run, unpacked } from '../../package/project.js';
 import { until } from '../../support/until.js';
+import { countAll } from '../../support/whole-store.js';
 import {
   checkExpiry,
   freezeWallClock,
@@ -140,7 +142,7 @@ onEachStore(
     t.is((await storage.getKeys('n')).length, length);
     t.deepEqual(await storage.getKeys('', { maxDepth: 0 }), ['top']);
     await storage.clear();
-    t.is(await store.count(), others.length);
+    t.is(await countAll(store), others.length);
   },
 );
 
@@ -155,7 +157,7 @@ test.serial(
       Array.from({ length: 60 }, (_, at) => ({ key: `${at}`, value })),
     );
 
-    t.is(await store.count(), 60);
+    t.is(await countAll(store), 60);
   },
 );
 

@@ -2,6 +2,7 @@
  * Tests the unstorage driver by calling it the way unstorage does. `unstorage.soak.test.ts` uses
  * unstorage itself.
  */
+
 import { EventEmitter, once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
 import { openStore, RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 import { until } from '../../support/until.js';
+import { countAll } from '../../support/whole-store.js';
 
 const options = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const refused = { code: 'RAFT_INVALID_OPTION' };
@@ -139,5 +141,5 @@ test.serial('the driver rejects invalid options and items, and writes nothing', 
   const large = driver.setItemRaw('k', Buffer.alloc(2 ** 20));
   await t.throwsAsync(large, { code: 'RAFT_VALUE_TOO_LARGE' });
 
-  t.is(await store.count(), 0);
+  t.is(await countAll(store), 0);
 });

@@ -3,6 +3,7 @@
  * test/projects/frameworks. Keyv 6 normally wraps older adapters in a compatibility layer, its
  * bridge adapter.
  */
+
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -11,6 +12,7 @@ import { frameworkMajors } from '../../../src/features/adapters/framework-versio
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import type { Store } from '../../../src/index.js';
 import { addPackages, link, root, run, unpacked } from '../../package/project.js';
+import { countAll } from '../../support/whole-store.js';
 import { keyvOf } from './keyv-versions.js';
 import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
 
@@ -36,7 +38,7 @@ onEachStore('with Keyv 1, 3 and 4, namespaces are kept separate', async (t, stor
     if (major === 4) t.deepEqual(await listOf(pages.iterator()), [['k', 'page']]);
     await pages.clear();
     t.deepEqual([await pages.get('k'), await tokens.get('k')], [undefined, 'token']);
-    t.deepEqual([await tokens.delete('k'), await store.count()], [true, 0]);
+    t.deepEqual([await tokens.delete('k'), await countAll(store)], [true, 0]);
   }
 });
 
@@ -49,7 +51,7 @@ onEachStore('with Keyv 6, clear() and iterator() cover only one namespace', asyn
   for (const [at, keyv] of all.entries()) {
     t.deepEqual(await listOf(keyv.iterator()), [['b::key', at]]);
     await keyv.clear();
-    t.is(await store.count(), all.length - at - 1);
+    t.is(await countAll(store), all.length - at - 1);
   }
 });
 
@@ -89,7 +91,7 @@ onEachStore(
     t.deepEqual([await keyv.has('1'), await keyv.has('absent')], [true, false]);
     t.deepEqual(await keyv.hasMany([...keys, 'absent']), existed);
     t.deepEqual(await keyv.deleteMany([...keys, 'absent']), existed);
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
   },
 );
 
@@ -127,9 +129,9 @@ onEachStore(
       t.true(await keyv.delete('deleted'));
       const entries = Object.entries({ changed: 'new', kept: value, [long]: value });
       t.deepEqual((await listOf(keyv.iterator())).sort(), entries);
-      t.is(await store.count(), 4);
+      t.is(await countAll(store), 4);
       await keyv.clear();
-      t.is(await store.count(), 1);
+      t.is(await countAll(store), 1);
     }
     await before({ namespace: 'user' }).set('user:1', 'Ann');
     t.is(await after({ namespace: 'user' }).get('user:1'), 'Ann');
@@ -153,7 +155,7 @@ onEachStore(
 
     t.is(keyv.store, adapter);
     t.true(keyv.store.capabilities.expires);
-    t.deepEqual([results, await store.count()], [[true, true, true, true], 3]);
+    t.deepEqual([results, await countAll(store)], [[true, true, true, true], 3]);
     for (const key of ['keyv', 'time', 'ttl']) {
       t.is(Math.round((await store.ttl(`keyv6//${key}`)) / hourMs), 1, key);
     }

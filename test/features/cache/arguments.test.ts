@@ -2,8 +2,10 @@
  * Tests how a cache validates its arguments, and how it behaves with a wrapped store, a closed
  * store and an aborted call.
  */
+
 import test from 'ava';
 import { openCache } from '../../../src/features/cache/index.js';
+import { countAll } from '../../support/whole-store.js';
 import { codeOf } from '../queue/helpers.js';
 import { cacheOf, keysOf, storeOf } from './helpers.js';
 
@@ -40,7 +42,7 @@ test.serial(
     }
 
     t.is(await codeOf(cache.set('k', { run() {} })), 'RAFT_VALUE_NOT_CLONEABLE');
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
     t.true(await cache.set('k', 1, { tags: [...keysOf('t', 128), 't0'] }));
   },
 );

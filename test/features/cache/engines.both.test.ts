@@ -3,7 +3,9 @@
  * tags, and `invalidate()` removes all entries with a given tag. A load is a call of the function
  * passed to `getOrLoad()`, and a handle is one result of `openCache()`.
  */
+
 import { openCache } from '../../../src/features/cache/index.js';
+import { countAll } from '../../support/whole-store.js';
 import {
   freezeWallClock,
   hourMs,
@@ -72,7 +74,7 @@ onEachStore(
     const { bytes, evictions } = await handles[0].stats();
     t.true(bytes >= (await storedBytes(store)) && bytes <= bytesMax && evictions > 200);
     await handles[1].clear();
-    t.is(await store.count(), 1);
+    t.is(await countAll(store), 1);
   },
 );
 

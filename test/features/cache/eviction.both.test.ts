@@ -2,11 +2,13 @@
  * Tests that a cache stays within its size limit, and which entries it evicts to do so. A handle is
  * one result of `openCache`, and usually represents a separate process.
  */
+
 import { StoreCache } from '../../../src/features/cache/cache.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
+import { countAll } from '../../support/whole-store.js';
 import { freezeWallClock, hourMs } from '../adapters/stores.js';
 import { codeOf } from '../queue/helpers.js';
 import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.js';
@@ -182,7 +184,7 @@ test.serial(
     await cache.invalidate('t');
     t.is(await hitsOf(cache, ['b', 'c']), 0);
     await cache.clear();
-    t.is(await store.count(), 1);
+    t.is(await countAll(store), 1);
   },
 );
 

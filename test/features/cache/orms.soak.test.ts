@@ -2,10 +2,12 @@
  * Tests caching real Sequelize and Mongoose model instances, without a database. The packages are
  * installed from test/projects/orms.
  */
+
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
 import { addPackages, emptyProject } from '../../package/project.js';
+import { allEntries } from '../../support/whole-store.js';
 import { cacheOf, storeOf } from './helpers.js';
 
 async function load(t, name: string) {
@@ -33,7 +35,7 @@ async function checkCaching(t, find: () => unknown): Promise<void> {
   }
   t.like(await cache.stats(), { hits: 2, loads: 4 });
   t.true((await cache.get('row')).createdAt instanceof Date);
-  for await (const { value } of store.entries({ prefix: '' })) {
+  for await (const { value } of allEntries(store)) {
     t.false([value].flat().some((part) => Buffer.from(part.length ? part : '').includes('SECRET')));
   }
 }

@@ -1,7 +1,9 @@
 /** Tests the basic behavior of a queue on each kind of store and with each codec. */
+
 import { once } from 'node:events';
 import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
 import { until } from '../../support/until.js';
+import { allKeys } from '../../support/whole-store.js';
 import { hourMs, listOf, onEachStore } from '../adapters/stores.js';
 import { drained, gate, none } from './helpers.js';
 
@@ -27,7 +29,7 @@ onEachStore(
 
     t.deepEqual(started, ['high', ...numbers, 'low']);
     t.deepEqual(await queue.counts(), none);
-    const keys = await listOf(store.keys());
+    const keys = await listOf(allKeys(store));
     t.deepEqual(
       keys.filter((key) => !/meta\/(entered|completed)/.test(key)),
       [],

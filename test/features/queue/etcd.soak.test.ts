@@ -145,7 +145,7 @@ withEtcd(
 
     const written = new Set();
     let commits = 0;
-    for await (const { changes } of store.watch({ prefix: '' }, { since })) {
+    for await (const { changes } of store.watch({ gte: 'balsa-queue/' }, { since })) {
       const keys = changes.filter(({ type }) => type === 'set').map(({ key }) => key);
       if (!keys.some((key) => /^done|q\/waiting/.test(key))) continue;
       for (const key of keys) if (key.startsWith(prefix)) written.add(key);

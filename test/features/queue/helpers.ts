@@ -1,8 +1,10 @@
 /** Provides the setup, waits and spies that the queue tests share. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, type Queue } from '../../../src/features/queue/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
 import { until } from '../../support/until.js';
+import { allKeys } from '../../support/whole-store.js';
 
 export const none = { waiting: 0, delayed: 0, active: 0, failed: 0 };
 
@@ -59,7 +61,7 @@ export function codeOf(promise: Promise<unknown>): Promise<string | undefined> {
 /** Returns all keys except those that an empty queue keeps. */
 export async function otherKeysOf(store): Promise<string[]> {
   const keys = [];
-  for await (const key of store.keys()) keys.push(key);
+  for await (const key of allKeys(store)) keys.push(key);
   return keys.filter((key) => !/\/meta\/(?!next|notice)/.test(key));
 }
 

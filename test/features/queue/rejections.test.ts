@@ -2,12 +2,14 @@
  * Tests the queue's argument validation, its handling of job data and thrown values, and errors
  * that don't come from a handler.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import test from 'ava';
 import { listQueues, openQueue } from '../../../src/features/queue/index.js';
 import { jobErrorOf } from '../../../src/features/queue/records.js';
 import { openStore } from '../../../src/index.js';
+import { countAll } from '../../support/whole-store.js';
 import { gate } from './helpers.js';
 
 const open = () => openStore({ threads: 0, size: 1, requestTimeoutMs: 60_000 });
@@ -82,7 +84,7 @@ test('an invalid argument is rejected with an error that names it, and nothing i
     code: 'RAFT_VALUE_TOO_LARGE',
   });
   t.deepEqual(await queue.addMany([]), []);
-  t.is(await store.count(), 0);
+  t.is(await countAll(store), 0);
 });
 
 test('the error for the option maxAttempts suggests attemptsMax', async (t) => {

@@ -1,9 +1,11 @@
 /** Tests how the queue stores class instances and Buffers in a job's data, progress and result. */
+
 import test from 'ava';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { openStore } from '../../../src/index.js';
 import { outline } from '../../protocol/values.js';
 import { hangMs } from '../../support/hang.js';
+import { countAll } from '../../support/whole-store.js';
 
 class User {
   id = 7;
@@ -50,7 +52,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
     await t.throwsAsync(queue.addMany([1, data]), rejection);
     await t.throwsAsync(queue.schedule('s', '@daily', { data }), rejection);
 
-    t.is(await store.count(), 0);
+    t.is(await countAll(store), 0);
   });
 }
 

@@ -1,5 +1,7 @@
 /** Executes the cache calls that `calls.ts` generates. */
+
 import { elsewhere } from '../../support/elsewhere.js';
+import { allEntries } from '../../support/whole-store.js';
 import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 import type { LoadSpec } from './calls.js';
@@ -151,7 +153,7 @@ async function begin({ store, caches }: Client) {
 async function snapshot({ store }: Client) {
   const { revision } = await store.atomic().commit();
   const entries = [];
-  for await (const entry of store.entries({ prefix: '' }, { revision })) entries.push(entry);
+  for await (const entry of allEntries(store, { revision })) entries.push(entry);
   return { revision, entries };
 }
 

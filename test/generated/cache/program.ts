@@ -339,7 +339,9 @@ class CacheProgram implements Program {
     // The eviction passes before this revision are unknown.
     if (!this.#directory.isEmpty) [this.#sweptBytes, this.#hasTakeover] = [Infinity, true];
     this.#watch = `${observer}${dice.serial()}`;
-    await look('watch', [{ prefix: '' }], { options: { since: revision }, handle: this.#watch });
+    // The range must start among the cache's records to include them.
+    const range = { gte: 'balsa-cache/' };
+    await look('watch', [range], { options: { since: revision }, handle: this.#watch });
   }
 
   /** Without its state, a cache does not know which handle was opened last. */

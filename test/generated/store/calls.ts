@@ -24,6 +24,8 @@ export interface Context {
 }
 
 export const prefix = 'g/';
+/** Records of adapters on both sides of the program's keys. No range may return or delete them. */
+export const records = ['express-session/s/1', 'keyv/n/1', 'keyv6/n/1', 'unstorage/n/1'];
 export const lockNames = ['l', 'm'];
 const folders = ['a/', 'b/', 'c/'].map((folder) => prefix + folder);
 const keys = folders.flatMap((folder) => ['1', '2', '3'].map((name) => folder + name));
@@ -46,7 +48,9 @@ function rangeOf(dice: Dice): object {
   const lower = { [dice.pick(['gt', 'gte'])]: low };
   const upper = { [dice.pick(['lt', 'lte'])]: high };
   const folder = { prefix: dice.pick(folders) };
-  return dice.pick([{ prefix }, folder, folder, { ...lower, ...upper }, { prefix, ...lower }]);
+  // A third of the ranges with open ends extend over the `records`, which they must skip.
+  const [all, rest] = low.endsWith('1') ? [{ gt: 'c' }, lower] : [{ prefix }, { prefix, ...lower }];
+  return dice.pick([all, folder, folder, { ...lower, ...upper }, rest]);
 }
 
 const targetOf = (dice: Dice) => (dice.chance(0.3) ? rangeOf(dice) : keyOf(dice));

@@ -9,7 +9,7 @@ import type { Call } from '../dice.js';
 import { lineOf, type Made, shown, timesOf } from '../history.js';
 import type { Program, Run } from '../rounds.js';
 import { deadEndOf } from '../search.js';
-import { type Context, lockNames, prefix, storeCalls } from './calls.js';
+import { type Context, lockNames, prefix, records, storeCalls } from './calls.js';
 import { isIn, isRead, isWrite, targetsOf } from './keys.js';
 import { holdingSteps } from './locks.js';
 import { onceName, type Revision, storeModel } from './model.js';
@@ -34,11 +34,25 @@ class StoreProgram implements Program {
 
   async begin(): Promise<void> {
     const { look } = this.#run;
-    const { revision } = await look('set', ['begins', 0]);
-    this.#run.history.calls.pop();
+    for (const key of this.#records) await this.#lookAside('set', [key, 0]);
+    const { revision } = await this.#lookAside('set', ['begins', 0]);
     this.#revisions.push({ revision, changes: [], keys: new Map(), atMs: 0 });
     this.#restRevision = revision;
     await look('watch', [{ prefix }], { options: { since: revision }, handle: observer });
+  }
+
+  /** Makes a call on keys that the model does not know, and leaves it out of the history. */
+  async #lookAside(method: string, args: unknown[]) {
+    const { look, history } = this.#run;
+    const result = await look(method, args);
+    const at = history.calls.findLastIndex(({ call }) => call.args === args);
+    history.calls.splice(at, 1);
+    return result;
+  }
+
+  /** The ranges of a release before 0.9.0 do not skip records. */
+  get #records(): string[] {
+    return this.#run.clients.isMixed ? [] : records;
   }
 
   draw(name: string): Call | undefined {
@@ -93,11 +107,13 @@ class StoreProgram implements Program {
     if (this.#ends.has(observer)) return [];
     const { look } = this.#run;
     const [entries, lines] = await Promise.all([look('entries', [{ prefix }]), look('locks')]);
+    const kept = await this.#lookAside('getMany', [this.#records]);
     const isCurrent = isDeepStrictEqual(entries, sorted(this.#revisions.at(-1).keys));
     const leases = this.#leases;
     const left = entries.filter(({ leaseId }) => this.#ends.has(leases.get(leaseId)));
     return [
       ...(isCurrent ? [] : [`the observer's watch has not led to ${shown(entries)}`]),
+      ...this.#records.filter((_, at) => kept[at] !== 0).map((key) => `${key} was deleted`),
       ...left.map(({ key }) => `${key} outlives its lease`),
       ...lockNames.flatMap((name) => this.#lockStalls(name, lines)),
       ...this.#open('watch').flatMap((made) => this.#watchStalls(made)),

@@ -3,6 +3,7 @@
  * caches, and the commands that change them. Idempotency records are the stored results of calls
  * with `once`.
  */
+
 import { once } from 'node:events';
 import { openCache } from '../../../src/features/cache/index.js';
 import { openQueue } from '../../../src/features/queue/index.js';
@@ -11,12 +12,13 @@ import { dashboard } from '../../../src/lab/live/index.js';
 import { Growth } from '../../../src/lab/live/store/growth.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
+import { countAll } from '../../support/whole-store.js';
 import { type StoreClient, storeClient } from './store-client.js';
 
 async function open(t, options = {}): Promise<{ cluster: Cluster; page: StoreClient }> {
   const cluster = await createCluster({ size: 1, threads: 0, ...options });
   t.teardown(() => cluster.close());
-  await cluster.count();
+  await countAll(cluster);
   return { cluster, page: storeClient((await dashboard(cluster)).url) };
 }
 
@@ -179,7 +181,7 @@ test.serial(
     ]);
     t.false((await page.order({ order: 'delete-key', key })).isDone);
     t.true((await page.order({ order: 'clear-cache', name: 'a/b' })).isDone);
-    t.deepEqual([await cache.get('1'), await cluster.count()], [undefined, 26]);
+    t.deepEqual([await cache.get('1'), await countAll(cluster)], [undefined, 26]);
   },
 );
 
@@ -336,7 +338,7 @@ soak('keys with special characters or raw bytes can be listed, read and deleted'
     t.true((await page.order({ order: 'delete-key', key })).isDone);
   }
 
-  t.deepEqual([rows.length, await cluster.count()], [keys.length, 0]);
+  t.deepEqual([rows.length, await countAll(cluster)], [keys.length, 0]);
 });
 
 soak(

@@ -26,6 +26,7 @@ import { largestStore, openDirectory, openExclusively, openRaw } from '../../ope
 import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
+import { countAll } from '../store/all-keys.js';
 import {
   type CopyOptions,
   type CopyResult,
@@ -277,7 +278,7 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
 
 /** Rejects with `RAFT_INVALID_OPTION` unless the target is empty. */
 async function assertEmpty(target: Store | undefined): Promise<void> {
-  const keys = (await target?.count()) ?? 0;
+  const keys = target ? await countAll(target) : 0;
   if (keys === 0) return;
   const message =
     `The target (--to) already contains ${counted(keys, 'key')}. Use an empty target, or add ` +

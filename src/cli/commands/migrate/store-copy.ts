@@ -10,6 +10,7 @@
  * Running an interrupted copy again therefore resumes it, whichever keys are still missing. A key
  * with a lease is written with the lease's remaining time as its TTL.
  */
+
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
@@ -17,6 +18,7 @@ import { optionError } from '../../../base/options/options.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { isCommandKey, onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../state-machine/digest/digest.js';
+import { allEntries, countAll } from '../store/all-keys.js';
 
 /**
  * The store to copy from. It must be opened with the codec `bytes`, so that values are unchanged.
@@ -116,12 +118,12 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
   // A scan pins its own revision, but only after it has started. The hold covers the time before.
   using _history = source.holdHistory?.();
   const { revision } = await source.store.atomic().commit(copyCallOptions);
-  const count = await source.store.count({}, { ...copyCallOptions, revision });
+  const count = await countAll(source.store, { ...copyCallOptions, revision });
   const totals = new Totals();
   const numbers = { set: 0, deleted: 0, same: 0 };
   const writes = isDryRun || target === undefined ? undefined : new BatchWriter(target, options);
-  const wanted = source.store.entries<Uint8Array>({}, { ...copyCallOptions, revision });
-  const found = target?.entries<Uint8Array>({}, copyCallOptions);
+  const wanted = allEntries(source.store, { ...copyCallOptions, revision });
+  const found = target && allEntries(target, copyCallOptions);
   try {
     for await (const pair of pairsOf(wanted, found)) {
       signal.throwIfAborted();
@@ -157,8 +159,8 @@ export async function totalsOf(
   { signal, reportProgress }: Pick<CopyOptions, 'signal' | 'reportProgress'>,
 ): Promise<Totals> {
   const totals = new Totals();
-  const count = await store.count({}, copyCallOptions);
-  for await (const entry of store.entries<Uint8Array>({}, copyCallOptions)) {
+  const count = await countAll(store, copyCallOptions);
+  for await (const entry of allEntries(store, copyCallOptions)) {
     signal.throwIfAborted();
     totals.add(entry);
     reportProgress(totals.keys / count, `verified ${totals.keys} of ${count} keys`);
@@ -281,10 +283,12 @@ class BatchWriter {
       if (wanted && leftMs !== 0) {
         const ttlMs = leftMs === undefined ? {} : { ttlMs: Math.ceil(leftMs) };
         const isOfOnce = wanted.key.startsWith(onceRange.prefix);
-        if (!this.#mayReplace && !isOfOnce) atomic.check({ key: wanted.key, revision: 0 });
-        atomic.set(wanted.key, wanted.value, ttlMs);
+        // As bytes, a key of the Level adapter does not cause a warning (`level-keys.ts`).
+        const key = bytesOf(wanted.key);
+        if (!this.#mayReplace && !isOfOnce) atomic.check({ key, revision: 0 });
+        atomic.set(key, wanted.value, ttlMs);
       } else if (found) {
-        atomic.delete(found.key);
+        atomic.delete(bytesOf(found.key));
       }
     }
     if (!(await atomic.commit(copyCallOptions)).succeeded) throw notEmpty();

@@ -45,8 +45,9 @@ Examples:
   balsa delete --prefix session/ --data-dir data
 
 If you combine --prefix with bounds such as --gt, only the keys that match all of them
-are deleted. An empty prefix or bound is rejected, and so is a range that includes
-internal keys of a queue or a cache.`,
+are deleted. An empty prefix or bound is rejected. A range skips the records of queues,
+caches and adapters, unless it starts among them. Deleting those of a queue or a cache
+requires --allow-internal.`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const named = parseKeyOrRange(word, flags);
     if (flags.onceRecords && named !== undefined) {

@@ -6,12 +6,7 @@ import type { KeyRange, Store } from '../../../api/store.js';
 import type { RaftError } from '../../../base/errors.js';
 import { flag, optionError } from '../../../base/options/options.js';
 import { type Setting, setting } from '../../../base/options/setting.js';
-import {
-  internalPrefixes,
-  type KeyOwner,
-  ownerOf,
-  ownerPhrases,
-} from '../../../lab/values/internal-keys.js';
+import { type KeyOwner, ownerOf, ownerPhrases } from '../../../lab/values/internal-keys.js';
 import { formatKey } from './key-argument.js';
 
 export const allowInternalFlag: Setting<boolean> = setting(
@@ -37,19 +32,12 @@ export async function checkRange(
   range: KeyRange,
   signal: AbortSignal,
 ): Promise<void> {
-  const own = 'prefix' in range ? String(range.prefix) : '';
-  const overlaps = [internalPrefixes.queue, internalPrefixes.cache]
-    .filter((prefix) => prefix.startsWith(own))
-    .map((prefix) => ({ ...range, prefix }));
-  // Also check the first key of the whole range, in case the range lies inside an internal prefix.
-  // Idempotency records need no other check, because a range that starts before them skips them.
-  for (const part of [...overlaps, range]) {
-    for await (const key of store.keys(part, { limit: 1, signal })) {
-      const owner = ownerOf(key);
-      if (owner === undefined) continue;
-      const subject = `Nothing was deleted. The range includes ${formatKey(key)}, which is`;
-      throw refusal(subject, owner, 'Choose a range without such keys. ');
-    }
+  // A range includes internal keys only if it starts among them, so its first key tells.
+  for await (const key of store.keys(range, { limit: 1, signal })) {
+    const owner = ownerOf(key);
+    if (owner === undefined) continue;
+    const subject = `Nothing was deleted. The range includes ${formatKey(key)}, which is`;
+    throw refusal(subject, owner, 'Choose a range without such keys. ');
   }
 }
 

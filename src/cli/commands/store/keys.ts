@@ -29,7 +29,8 @@ export const keysCommand: CommandMaker = define({
   description:
     'Prints the keys in sorted order, one per line, as of a single revision. A key is printed ' +
     'as a JSON string if it is empty, starts with ", contains a control character or is not ' +
-    'valid UTF-8.',
+    'valid UTF-8. The records of queues, caches and adapters are skipped, unless the range ' +
+    'starts among them, as --prefix balsa-queue/ does.',
   words: { '[prefix]': 'the same as --prefix' },
   options: {
     ...targetFlags,

@@ -14,6 +14,7 @@ import { codecOfBytes } from '../../../lab/values/value-json.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
+import { allRanges } from './all-keys.js';
 import { allowInternalFlag, checkKey } from './internal-guard.js';
 import { formatKey, parseKey, quotedFlag } from './key-argument.js';
 import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
@@ -198,7 +199,7 @@ async function codecOf(
   signal: AbortSignal,
 ): Promise<CodecName> {
   if (codec !== undefined) return codec;
-  for (const range of [{ gte: key }, {}]) {
+  for (const range of [{ gte: key }, {}, ...allRanges]) {
     for await (const sample of store.entries<Uint8Array>(range, { limit: 1, signal })) {
       const found = codecOfBytes(sample.value);
       if (found === 'balsa') return found;

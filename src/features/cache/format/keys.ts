@@ -13,14 +13,16 @@
  * A TOKEN is a random id. A key or tag that is too long, or is not well-formed Unicode, is replaced
  * by its HASH. A _path_ is a key without the cache's prefix.
  */
+
 import { createHash } from 'node:crypto';
+import { reservedPrefixes } from '../../../protocol/reserved-keys.js';
 import { isWellFormed } from '../../../protocol/text.js';
 import { escapedName } from '../../shared/arguments.js';
 
 /** The prefix of every key of every cache, in any format version. */
-export const featurePrefix = 'balsa-cache/';
+export const featurePrefix: string = reservedPrefixes.cache;
 
-export const rootPrefix = 'balsa-cache/v1/';
+export const rootPrefix: string = `${featurePrefix}v1/`;
 
 /** The number of base-36 digits for each key hash in an access report. */
 export const accessHashDigits = 5;

@@ -3,6 +3,7 @@
  * whole-store linearizability checker can then treat a key as an integer, and a key range as an
  * interval of integers.
  */
+import { reservedPrefixes } from '../../../protocol/reserved-keys.js';
 import type { SeenRange } from '../fields.js';
 import type { KeyNumbers } from './steps.js';
 
@@ -26,7 +27,7 @@ export class NumberedKeys {
     return this.#numbers.get(key) ?? -1;
   }
 
-  /** Returns the half-open interval of the key numbers in a range. Results are cached. */
+  /** Returns the numbers of the keys in a range. Results are cached. */
   spanOf(range: SeenRange): KeyNumbers {
     const name = JSON.stringify(range);
     const known = this.#spans.get(name) ?? this.#find(range);
@@ -46,7 +47,16 @@ export class NumberedKeys {
       ends.push(this.#after(prefix, Buffer.byteLength(prefix)));
     }
     const first = Math.max(...firsts);
-    return { first, end: Math.max(first, Math.min(...ends)) };
+    const end = Math.max(first, Math.min(...ends));
+    const lower = [prefix, gte, gt].map((bound) => Buffer.from(bound ?? ''));
+    const start = lower.sort(Buffer.compare).at(-1) as Buffer;
+    const skipped = new Set<number>();
+    for (const reserved of Object.values(reservedPrefixes)) {
+      if (Buffer.compare(start, Buffer.from(reserved)) >= 0) continue;
+      const last = Math.min(end, this.#after(reserved, reserved.length));
+      for (let key = this.#from(reserved); key < last; key += 1) skipped.add(key);
+    }
+    return skipped.size > 0 ? { first, end, skipped } : { first, end };
   }
 
   /** Returns the number of the first key that is greater than or equal to `text`. */

@@ -9,6 +9,18 @@ import type { SeenEntry } from '../fields.js';
 export interface KeyNumbers {
   readonly first: number;
   readonly end: number;
+  /** The keys in the interval that the range skips: records of queues, caches and adapters. */
+  readonly skipped?: ReadonlySet<number>;
+}
+
+export function includes({ first, end, skipped }: KeyNumbers, key: number): boolean {
+  return first <= key && key < end && !skipped?.has(key);
+}
+
+/** Whether a range includes every key of an interval. */
+export function covers(span: KeyNumbers, { first, end }: KeyNumbers): boolean {
+  if (span.first > first || end > span.end) return false;
+  return !span.skipped?.values().some((key) => first <= key && key < end);
 }
 
 /** A precondition on one key, which must hold before an operation writes anything. */
@@ -87,7 +99,9 @@ export function writtenKeys(steps: readonly Step[]): ReadonlySet<number> {
     if (step.kind === 'set' || step.kind === 'increment') keys.add(step.key);
     if (step.kind === 'revoke') for (const key of step.keys) keys.add(key);
     if (step.kind !== 'delete') continue;
-    for (let key = step.span.first; key < step.span.end; key += 1) keys.add(key);
+    for (let key = step.span.first; key < step.span.end; key += 1) {
+      if (includes(step.span, key)) keys.add(key);
+    }
   }
   return keys;
 }

@@ -157,10 +157,10 @@ export class StoreModel {
     return this.#entries[this.#contents.at(contents, key)];
   }
 
-  #present(contents: number, { first, end }: KeyNumbers): number[] {
+  #present(contents: number, { first, end, skipped }: KeyNumbers): number[] {
     const keys: number[] = [];
     for (let key = first; key < end; key += 1) {
-      if (this.#contents.at(contents, key) !== 0) keys.push(key);
+      if (this.#contents.at(contents, key) !== 0 && !skipped?.has(key)) keys.push(key);
     }
     return keys;
   }

@@ -16,10 +16,18 @@
  * 5. Several keys may expire in one revision, as on etcd, but only if watches saw them. Otherwise
  *    every subset of the due keys would have to be tried.
  */
+
 import { EntryList, never } from '../entry-list.js';
 import { fullLabelOf, locationOf } from '../label.js';
 import type { SearchSpace } from '../search.js';
-import { certainlyWrites, dependsOnTtl, type KeyNumbers, writtenKeys } from './steps.js';
+import {
+  certainlyWrites,
+  covers,
+  dependsOnTtl,
+  includes,
+  type KeyNumbers,
+  writtenKeys,
+} from './steps.js';
 import type { Act } from './store-acts.js';
 import { type Performed, type RevisionRange, StoreModel } from './store-model.js';
 import { type Mark, mayWrite, type StoreProblem } from './store-problem.js';
@@ -348,7 +356,7 @@ export class StoreSpace implements SearchSpace {
   /** Whether these changes match every watch response that covers the mark. */
   #matchesWatches({ revision, observations }: Mark, { contents, changed }: Performed): boolean {
     return observations.every(({ span, revision: at, entries }) => {
-      const seen = changed.filter((key) => span.first <= key && key < span.end);
+      const seen = changed.filter((key) => includes(span, key));
       const reported = at === revision ? entries : [];
       return (
         seen.length === reported.length &&
@@ -363,13 +371,11 @@ export class StoreSpace implements SearchSpace {
    * Whether a watch covered this key range between the previous mark and the mark `next`, which
    * proves that none of its keys changed in between.
    */
-  #isWatched(next: number, { first, end }: KeyNumbers): boolean {
+  #isWatched(next: number, keys: KeyNumbers): boolean {
     const { marks } = this.#problem;
     const last = marks[next - 1]?.revision ?? firstRevision - 1;
     const observations = marks[next]?.observations ?? [];
-    return observations.some(
-      ({ since, span }) => since <= last && span.first <= first && end <= span.end,
-    );
+    return observations.some(({ since, span }) => since <= last && covers(span, keys));
   }
 
   #numberOf(state: State): number {

@@ -4,8 +4,8 @@
  *
  * Listings come from diagnostic reports that are requested from a node (`node-reports.ts`), and
  * values from ordinary reads. The keys that balsa uses internally for queues, caches and
- * idempotency records (`once`) are labelled as such, and are left out of a listing unless its
- * prefix selects them.
+ * idempotency records (`once`) are labelled as such. They and the adapters' records are left out of
+ * a listing unless its prefix selects them.
  */
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
@@ -14,7 +14,7 @@ import {
   featurePrefix as cachePrefix,
   rootPrefix as cacheRoot,
 } from '../../../features/cache/format/keys.js';
-import { featurePrefix as queuePrefix, rootPrefix } from '../../../features/queue/keys.js';
+import { rootPrefix } from '../../../features/queue/keys.js';
 import { nameBelow } from '../../../features/shared/names.js';
 import type { Reports } from '../../../status/status.js';
 import type {
@@ -32,8 +32,6 @@ import { previewOf, textOf } from './value-text.js';
 /** Larger values are not read for a preview in the key list. */
 const previewBytesMax = 2 ** 14;
 const valueLengthMax = 100_000;
-/** The first key after all cache keys. `0` is the character that follows `/`. */
-const afterCaches = `${cacheRoot.slice(0, -1)}0`;
 
 export class KeyBrowser {
   readonly #store: LiveStore;
@@ -84,7 +82,7 @@ export class KeyBrowser {
    */
   async #read(key: string, show: (value: unknown) => string): Promise<string> {
     try {
-      const value = await this.#store.get(key);
+      const value = await this.#store.get(keyBytes(key, anyKey));
       return value === undefined ? '(deleted)' : show(value);
     } catch (error) {
       const codes = ['RAFT_VALUE_UNREADABLE', 'RAFT_INVALID_OPTION'] as const;
@@ -93,20 +91,11 @@ export class KeyBrowser {
     }
   }
 
-  /**
-   * Fetches one page of keys. A node can exclude only one given prefix, which is used for the
-   * queues, so cache keys are skipped here with a second request.
-   */
-  async #list(prefix: string, from: string): Promise<Reports['keys']> {
-    const deeper = prefix.startsWith(queuePrefix) ? rootPrefix : queuePrefix;
+  /** Fetches one page of keys. The keys of single queues and caches are listed one level deeper. */
+  #list(prefix: string, from: string): Promise<Reports['keys']> {
+    const deeper = prefix.startsWith(cachePrefix) ? cacheRoot : rootPrefix;
     const query = { prefix: bytesOfKey(prefix), from: bytesOfKey(from), deeper };
-    const page = await this.#nodes.fromLeader('keys', query);
-    const isHidden = (key = ''): boolean =>
-      key.startsWith(cacheRoot) && prefix.length < cacheRoot.length;
-    const at = [...page.rows.map(({ key }) => key), page.next].findIndex(isHidden);
-    if (at < 0) return page;
-    const rest = await this.#nodes.fromLeader('keys', { ...query, from: afterCaches });
-    return { ...rest, rows: [...page.rows.slice(0, at), ...rest.rows] };
+    return this.#nodes.fromLeader('keys', query);
   }
 }
 

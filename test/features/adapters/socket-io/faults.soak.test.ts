@@ -5,6 +5,7 @@
  * server reads the frames with a watch, and announces itself with a key that is attached to a
  * lease.
  */
+
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
@@ -12,6 +13,7 @@ import type { Server } from 'socket.io';
 import { joinParts, Outbox } from '../../../../src/features/adapters/socket-io/frames.js';
 import { RaftError, type Store } from '../../../../src/index.js';
 import { until } from '../../../support/until.js';
+import { countAll, deleteAll } from '../../../support/whole-store.js';
 import { listOf } from '../stores.js';
 import {
   framesIn,
@@ -157,7 +159,7 @@ test.serial(
     t.true(file.equals(got.pop()[1] as Buffer));
     t.is(got.map(([, n]) => n).join(), numbers(10_000).join());
     await until(async () => (await framesIn(store)) === 0);
-    t.is(await store.count(), 2);
+    t.is(await countAll(store), 2);
   },
 );
 
@@ -278,11 +280,11 @@ test.serial('a server rejoins if its lease is revoked or its key is deleted', as
   const lease = async (options) => leases[leases.push(await store.lease(options)) - 1];
   const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, wrapped(store, { lease }))]);
 
-  for (const lose of [() => leases[0].close(), () => store.delete({ prefix: '' })]) {
+  for (const lose of [() => leases[0].close(), () => deleteAll(store)]) {
     await until(async () => (await framesIn(store)) === 0);
     await lose();
 
-    await until(async () => (await store.count()) === 2);
+    await until(async () => (await countAll(store)) === 2);
     t.is((await a.io.fetchSockets()).length, 2);
     t.deepEqual(await received(b.io, [a, b]), [[], []]);
   }

@@ -13,7 +13,7 @@ import { siteOf, storeOf } from './sites.js';
 async function stage(t: ExecutionContext) {
   const store = await storeOf(t, { codec: 'bytes' });
   const written: string[] = [];
-  const watch = store.watch({ prefix: '' });
+  const watch = store.watch({ prefix: 'socket.io/' });
   t.teardown(() => watch.return());
   void (async () => {
     for await (const { changes } of watch) {

@@ -1,9 +1,11 @@
 /** Tests the operations that socket.io requires of every adapter, with real servers and clients. */
+
 import test from 'ava';
 import { Server } from 'socket.io';
 import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
 import { hangMs } from '../../../support/hang.js';
 import { until } from '../../../support/until.js';
+import { countAll } from '../../../support/whole-store.js';
 import { emptied, onEachStore } from '../stores.js';
 import { framesIn, numbers, received, siteOf, storeOf, threeSites, visit } from './sites.js';
 
@@ -210,7 +212,7 @@ test.serial(
     t.deepEqual(await a.io.of('/team-7').serverSideEmitWithAck('hello'), ['b']);
     t.is((await a.io.of('/team-7').fetchSockets()).length, 1);
     for (const { client } of visitors) client.close();
-    await until(async () => b.io._nsps.size === 1 && (await store.count()) === 3);
+    await until(async () => b.io._nsps.size === 1 && (await countAll(store)) === 3);
     t.deepEqual(await received(a.io, sites), [[], [], []]);
   },
 );
