@@ -32,7 +32,7 @@ test.serial('a range neither lists nor deletes jobs, cached values or adapter da
   await cache.set('k', 'v');
   await limiter.increment('k');
   await new SessionStore(store, { namespace }).set('k', { cookie: {} });
-  await new KeyvStore(store, { namespace }).set('k', 'v');
+  await new KeyvStore(store, { namespace: 'default' }).set('k', 'v');
   await balsaDriver({ store, namespace }).setItem('k', 'v');
   await level.put('a', 'v');
   await level.batch([...'bc'].map((key) => ({ type: 'put', key, value: 'v' })));

@@ -2,7 +2,9 @@
  * The writes of one run (attempt) of a transaction's callback, which wait here until the commit.
  * The buffer keeps one write per key, and enforces the store's limits as the writes arrive.
  */
+
 import { isRaftError, type RaftError } from '../../base/errors.js';
+import { visiblePartsOf } from '../../protocol/reserved-keys.js';
 import { anyKey, isEmptySpan, keyBytes, spanOfKey } from '../key-range.js';
 import type { KeySpan, StoreOperation } from '../operation.js';
 import { bytesOfWrite, tooLarge } from '../write-limits.js';
@@ -118,7 +120,8 @@ export class WriteBuffer implements Writes {
     let { start } = span;
     for (const key of [...later.sort(Buffer.compare), undefined]) {
       const gap = { start, end: key ?? span.end };
-      if (!isEmptySpan(gap)) operations.push({ kind: 'delete', span: gap });
+      const parts = isEmptySpan(gap) ? [] : visiblePartsOf(gap);
+      for (const part of parts) operations.push({ kind: 'delete', span: part });
       if (key) start = spanOfKey(key).end as Uint8Array;
     }
   }

@@ -97,9 +97,8 @@ export class RangeDelete {
     const conditions = noLockIn(spans, await this.#guessEmpty(spans));
     for (let pieces: EtcdOperation = { kind: 'pieces', spans, conditions }; ;) {
       const written = await this.#writer.commit([...guards, pieces], this.#remaining());
-      // A failure with entries means that one of `guards` failed, which is final. Without entries,
-      // a condition of the pieces failed, so read the range and try again.
-      if (written.succeeded || written.entries.length > 0) return written;
+      // A failure of one of `guards` is final. Otherwise read the range and try again.
+      if (!written.hasStalePieces) return written;
       const read = await this.#piecesOf(spans);
       const unchanged = spans.map((span) => notCreatedAfter(span, read.revision));
       pieces = { kind: 'pieces', spans: read.pieces, conditions: unchanged };

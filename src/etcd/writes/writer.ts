@@ -56,6 +56,8 @@ export interface Written {
   readonly deleted: number;
   /** The results of the increments. */
   readonly sums: readonly Sum[];
+  /** Whether the guards hold, and only a condition of the `pieces` of a range delete may not. */
+  readonly hasStalePieces?: boolean;
 }
 
 export class Writer {
@@ -241,8 +243,13 @@ export class Writer {
       if (due.length > 0) await expiry.delete(due, 'condition');
       else {
         const entries = this.#failedEntries(operations, byName, { isStale });
-        if (entries) return { succeeded, revision, entries, deleted: 0, sums };
+        const failed = { succeeded, revision, entries: entries ?? [], deleted: 0, sums };
+        if (entries) return failed;
         if (invalidIncrement) throw notANumber(keyText(invalidIncrement.key));
+        // After a second failure, the cause is not a wrong assumption about a key.
+        if (found && operations.some(({ kind }) => kind === 'pieces')) {
+          return { ...failed, hasStalePieces: true };
+        }
         await live.deleteUnseen(conditions, byName);
         // The next attempt may assume this state only because it satisfies the guards.
         found = byName;
@@ -254,8 +261,7 @@ export class Writer {
   /**
    * Evaluates a failed transaction. Returns the `entries` to report if the failure is final, or
    * `undefined` if the guards hold and the write should be retried. `isStale` means that a guarded
-   * range has changed. A range delete around lock keys (`pieces`) whose guards hold gets an empty
-   * list, because `RangeDelete` retries it.
+   * range has changed.
    */
   #failedEntries(
     operations: readonly EtcdOperation[],
@@ -269,7 +275,7 @@ export class Writer {
       !isStale &&
       operations.every((one) => !('key' in one) || allows(one, kvOf(one.key), codec))
     ) {
-      return operations.some(({ kind }) => kind === 'pieces') ? [] : undefined;
+      return undefined;
     }
     return operations
       .filter((one) => one.kind === 'check' || one.kind === 'value')

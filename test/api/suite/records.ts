@@ -186,10 +186,26 @@ function testTransactions(fact: Fact): void {
     });
   });
 
+  fact('a range delete in a transaction keeps records and locks', async (t, { store }) => {
+    await using _ = await store.lock('keyv0');
+    await store.transaction(async (tx) => {
+      tx.set('keyv/n/2', 2);
+      tx.delete({ prefix: '' });
+      tx.set('keyz', 2);
+      tx.increment('keyv1');
+      t.deepEqual(await all(tx.keys({})), ['keyv1', 'keyz']);
+      t.deepEqual(await tx.getMany(['keyv/n/1', 'keyv/n/2', 'keyv']), [1, 2, undefined]);
+    });
+    t.deepEqual(await all(store.keys()), ['keyv1', 'keyz']);
+    t.deepEqual([await recordsIn(store), await store.get('keyv/n/2')], [records.length, 2]);
+    t.is((await store.locks()).length, 1);
+  });
+
   fact('only visible keys make a transaction that read a range run again', async (t, stage) => {
     const reads: ((tx: Transaction) => Promise<unknown>)[] = [
       (tx) => tx.count({}),
       (tx) => all(tx.entries({})),
+      (tx) => tx.count({}).then(() => tx.delete({ prefix: 'key' })),
       (tx) => all(tx.keys({}, { limit: 9 })),
       (tx) => all(tx.keys({}, { limit: 9, reverse: true })),
     ];

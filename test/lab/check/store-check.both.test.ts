@@ -69,6 +69,12 @@ const seen = (key: string, value: number, version: number, revision: number) => 
 
 /** Each history is linearizable without its last line, and illegal with it. */
 const wrong: Readonly<Record<string, readonly Line[]>> = {
+  "a range that counts an adapter's record without starting inside its prefix": [
+    [0, 1, 'set', { key: 'keyv/n/1', value: 1 }, {}],
+    [2, 3, 'count', all, { value: 0 }],
+    [4, 5, 'count', { range: { gte: 'keyv/' } }, { value: 1 }],
+    [6, 7, 'count', all, { value: 1 }],
+  ],
   'a stale read that reports its old revision': [
     setX(0, 1, 1, 2),
     setX(2, 3, 2, 3),
