@@ -12,6 +12,7 @@ import type { Store } from '../../src/api/store.js';
 import { onceStart } from '../../src/protocol/once-keys.js';
 import { testArguments } from './suite/arguments.js';
 import { testAtomic } from './suite/atomic.js';
+import { testCallContext } from './suite/call-context.js';
 import { testCalls } from './suite/calls.js';
 import { testConditions } from './suite/conditions.js';
 import { testDestructuring } from './suite/destructuring.js';
@@ -24,13 +25,13 @@ import { testLeases } from './suite/leases.js';
 import { testLocks } from './suite/locks.js';
 import { testMissingValues } from './suite/missing-values.js';
 import { testMove } from './suite/move.js';
-import { testNesting } from './suite/nesting.js';
 import { testOnce } from './suite/once.js';
 import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
 import { testRecords } from './suite/records.js';
 import { testReuse } from './suite/reuse.js';
 import type { Fact, Supports } from './suite/stage.js';
+import { testTransactionMethods } from './suite/transaction-methods.js';
 import { testTransactionRanges } from './suite/transaction-ranges.js';
 import { testTransactionWrites } from './suite/transaction-writes.js';
 import { testTransactions } from './suite/transactions.js';
@@ -49,12 +50,7 @@ export interface StoreUnderTest {
   readonly registerLong?: Register;
 }
 
-function factOf(
-  name: string,
-  { open, supports: stated }: StoreUnderTest,
-  register: Register,
-): Fact {
-  const supports = { nativePromise: true, ...stated };
+function factOf(name: string, { open, supports }: StoreUnderTest, register: Register): Fact {
   return (title, check, needs) => {
     // Omit the test if this kind of store lacks the feature.
     if (needs && !supports[needs]) return;
@@ -92,7 +88,8 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testTransactions(fact, longFact);
   testTransactionRanges(fact, longFact);
   testTransactionWrites(fact);
-  testNesting(fact);
+  testTransactionMethods(fact, longFact);
+  testCallContext(fact, longFact);
   testWatches(fact, longFact);
   testLeases(fact);
   testExpiry(fact);

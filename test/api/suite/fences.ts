@@ -4,7 +4,7 @@
  */
 
 import { once } from 'node:events';
-import { elsewhere } from '../../support/elsewhere.js';
+import { outside } from '../../../src/api/call-context.js';
 import { all, codeOf, type Fact } from './stage.js';
 
 const writes = [
@@ -72,15 +72,14 @@ export function testFences(fact: Fact): void {
 
       await store.withLock('l', async (locked) => {
         await other.breakLock('l');
-        await using _next = await elsewhere(() => other.lock('l'));
+        await using _next = await outside(() => other.lock('l'));
 
         for (const write of writes) {
           const error = await t.throwsAsync(write(locked), undefined, `${write}`);
           t.like(error, { code: 'RAFT_LEASE_ENDED', details: { outcome: 'rejected', lock: 'l' } });
         }
-        // The callback may forget to use `locked`. A transaction that writes nothing is harmless.
-        const unfenced = stage.supports.nativePromise ? /tx\.get|withLock/ : /transaction|withLock/;
-        for (const write of writes.filter((one) => !unfenced.test(`${one}`)))
+        // The callback may forget to use `locked`.
+        for (const write of writes)
           t.is(await codeOf(() => write(store)), 'RAFT_LEASE_ENDED', `${write}`);
       });
 
@@ -89,16 +88,15 @@ export function testFences(fact: Fact): void {
   );
 
   fact(
-    "losing a lock does not affect background writes, other callers' writes, or writes with lock: []",
+    'losing a lock does not affect writes in outside(), or with lock: []',
     async (t, { store }) => {
       await store.withLock('l', async (_, signal) => {
         await Promise.all([once(signal, 'abort'), store.breakLock('l')]);
-        const background = store.set('a', 1);
-        await store.set('c', 1, { lock: [] });
-        await elsewhere(() => Promise.all([background, store.set('b', 1)]));
+        await outside(() => store.set('a', 1));
+        await store.set('b', 1, { lock: [] });
       });
 
-      t.deepEqual(await store.getMany(['a', 'b', 'c']), [1, 1, 1]);
+      t.deepEqual(await store.getMany(['a', 'b']), [1, 1]);
     },
   );
 

@@ -2,6 +2,7 @@
  * Tests that an application can reuse its arguments as soon as a call returns, and can modify any
  * result. `../suite.ts` runs these tests on every kind of store.
  */
+import { outside } from '../../../src/api/call-context.js';
 import { all, type Fact } from './stage.js';
 
 /** Each calls `reuse` right after the call that takes the key and the value. */
@@ -73,7 +74,8 @@ function testReusedArguments(fact: Fact): void {
       const [keys, entries, count] = ['keys', 'entries', 'count'].map((name) =>
         reader[name](range, options),
       );
-      const watch = store.watch(range, { since: revision, signal: AbortSignal.timeout(60_000) });
+      const signal = AbortSignal.timeout(60_000);
+      const watch = outside(() => store.watch(range, { since: revision, signal }));
       range.prefix.fill('b');
       options.limit = 1;
 

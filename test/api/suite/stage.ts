@@ -16,9 +16,7 @@ export type Feature =
   /** Only visible changes take a revision. Without it, the store also writes hidden keys. */
   | 'visibleRevisions'
   /** Writes accept `once: { session, serial }`. Without this, that form is rejected. */
-  | 'namedWrites'
-  /** The global `Promise` is native, so async stack traces pass through `then` and `Promise.all`. */
-  | 'nativePromise';
+  | 'namedWrites';
 
 /** The differences between implementations. */
 export interface Supports extends Readonly<Record<Feature, boolean>> {

@@ -4,8 +4,8 @@
  * store.
  */
 
+import { outside } from '../../../src/api/call-context.js';
 import type { Store, Transaction } from '../../../src/api/store.js';
-import { elsewhere } from '../../support/elsewhere.js';
 import { all, codeOf, type Fact, gate, type Stage } from './stage.js';
 
 type Code = (tx: Transaction) => Promise<unknown>;
@@ -32,7 +32,7 @@ async function runsOf(
   await store.transaction(async (tx) => {
     runs += 1;
     await code(tx);
-    if (runs === 1) await elsewhere(() => interference(other));
+    if (runs === 1) await outside(() => interference(other));
     tx.set('done', runs);
   });
   return runs;
@@ -68,8 +68,10 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
       const { store } = stage;
       await fill(store);
 
+      const stored = await all(store.entries({ prefix }));
+
       await store.transaction(async (tx: Transaction) => {
-        t.deepEqual(await all(tx.entries({ prefix })), await all(store.entries({ prefix })));
+        t.deepEqual(await all(tx.entries({ prefix })), stored);
         t.is(await tx.count(), 5);
         for (const key of ['i', ...ofKeys('ge'), 'm']) tx.set(key, 7);
         for (const key of ofKeys('bc')) tx.delete(key);
@@ -129,7 +131,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
     const seen = await store.transaction(async (tx: Transaction) => {
       runs += 1;
       const first = await tx.get('j');
-      await elsewhere(() =>
+      await outside(() =>
         other.atomic().set('j', 2).set('k/a', 2).delete('k/f').set('l', 2).commit(),
       );
       const keys = namesOf(await all(tx.keys({ prefix })));

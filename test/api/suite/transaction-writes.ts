@@ -4,8 +4,8 @@
  * store.
  */
 
+import { outside } from '../../../src/api/call-context.js';
 import type { Transaction } from '../../../src/api/store.js';
-import { elsewhere } from '../../support/elsewhere.js';
 import { codeOf, type Fact, gate } from './stage.js';
 
 const hour = 3_600_000;
@@ -54,7 +54,7 @@ function testIncrements(fact: Fact): void {
           await tx.get('other');
           tx.increment(key);
           await after(tx);
-          if (runs === 1) await elsewhere(() => other.increment(key, 10));
+          if (runs === 1) await outside(() => other.increment(key, 10));
         });
         return [runs, await store.get(key)];
       };
@@ -94,7 +94,7 @@ function testIncrements(fact: Fact): void {
 
       await store.transaction(async (tx: Transaction) => {
         if ((await tx.get('kind')) !== 'number') return;
-        await elsewhere(() => other.atomic().set('kind', 'text').set('a', 'a').commit());
+        await outside(() => other.atomic().set('kind', 'text').set('a', 'a').commit());
         tx.increment('a');
       });
 

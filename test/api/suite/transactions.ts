@@ -4,9 +4,9 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { outside } from '../../../src/api/call-context.js';
 import type { Store, Transaction } from '../../../src/api/store.js';
 import type { RaftError } from '../../../src/base/errors.js';
-import { elsewhere } from '../../support/elsewhere.js';
 import { all, codeOf, type Fact } from './stage.js';
 
 async function transfer(tx: Transaction, from: string, to: string): Promise<void> {
@@ -118,9 +118,9 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
 
     await store.transaction(async (tx) => {
       seen.push(await tx.getMany(['a', 'b', 'x']));
-      if (seen.length === 1) await elsewhere(() => other.set('a', 2));
-      if (seen.length === 2) await elsewhere(() => other.set('x', 2));
-      if (seen.length === 3) await elsewhere(() => other.delete('b'));
+      if (seen.length === 1) await outside(() => other.set('a', 2));
+      if (seen.length === 2) await outside(() => other.set('x', 2));
+      if (seen.length === 3) await outside(() => other.delete('b'));
       tx.set('c', seen.length);
     });
 
@@ -146,14 +146,14 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
 
       await store.transaction(async (tx) => {
         const first = await tx.get('a');
-        await elsewhere(() =>
+        await outside(() =>
           other.setMany([
             ['a', 2],
             ['b', 2],
             ['c', 2],
           ]),
         );
-        await elsewhere(() => other.delete('c'));
+        await outside(() => other.delete('c'));
         seen.push([first, await tx.get('a'), await tx.get('b'), await tx.get('c')]);
       });
 

@@ -1,0 +1,271 @@
+/**
+ * Tests the rules for calls inside the callback of a transaction or of `withLock`. `../suite.ts` runs
+ * these tests on every kind of store.
+ */
+
+import { once } from 'node:events';
+import { outside } from '../../../src/api/call-context.js';
+import { methodsWhere } from '../../../src/api/method-table.js';
+import { sleep } from '../../../src/base/time/clock.js';
+import { detours, idleAndBusy } from './detours.js';
+import { codeOf, type Fact, gate } from './stage.js';
+
+const refused = 'RAFT_INVALID_OPTION';
+
+const storeCalls = {
+  get: (store) => store.get('a'),
+  peek: (store) => store.peek('a'),
+  has: (store) => store.has('a'),
+  ttl: (store) => store.ttl('a'),
+  entry: (store) => store.entry('a'),
+  getMany: (store) => store.getMany([]),
+  entries: (store) => store.entries({ prefix: 'a' }).next(),
+  keys: (store) => store.keys({ prefix: 'a' }).next(),
+  count: (store) => store.count({ prefix: 'a' }),
+  watch: (store) => store.watch('a').next(),
+  set: (store) => store.set('a', 2),
+  setMany: (store) => store.setMany([['a', 2]]),
+  delete: (store) => store.delete({ prefix: 'a' }),
+  deleteMany: (store) => store.deleteMany(['a']),
+  increment: (store) => store.increment('a'),
+  cas: (store) => store.cas('a', 1, 2),
+  expire: (store) => store.expire('a', 60_000),
+  persist: (store) => store.persist('a'),
+  transaction: (store) => store.transaction((tx) => tx.set('a', 2)),
+  atomic: (store) => store.atomic().set('a', 2).commit(),
+  lease: (store) => store.lease(),
+  lock: (store) => store.lock('l'),
+  withLock: (store) => store.withLock('l', (locked) => locked.set('a', 2)),
+  locks: (store) => store.locks(),
+  breakLock: (store) => store.breakLock('l'),
+  compact: (store) => store.compact(1),
+};
+
+export function testCallContext(fact: Fact, longFact: Fact): void {
+  testRefusals(fact, idleAndBusy(fact, longFact));
+  testPendingReads(idleAndBusy(fact, longFact));
+  testLocks(fact, idleAndBusy(fact, longFact));
+}
+
+function testRefusals(fact: Fact, busyFact: Fact): void {
+  fact(
+    'inside a transaction, every call on the store is refused, through any handle',
+    async (t, { store, open }) => {
+      const handles = [store, await open()];
+      await store.set('a', 1);
+
+      await store.transaction(async () => {
+        for (const [name, call] of Object.entries(storeCalls)) {
+          for (const handle of handles) {
+            const error = await t.throwsAsync(async () => call(handle), { code: refused }, name);
+            t.regex(error.message, /outside\(\(\) => /, name);
+          }
+        }
+      });
+
+      t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
+      const others = methodsWhere(() => true).filter((name) => !(name in storeCalls));
+      t.deepEqual(others.sort(), ['close', 'info', 'ref', 'unref']);
+    },
+  );
+
+  busyFact('a read or write on the store fails its transaction', async (t, { store }) => {
+    for (const [name, detour] of Object.entries(detours)) {
+      for (const call of [storeCalls.get, storeCalls.set]) {
+        const running = store.transaction(async (tx) => {
+          tx.set('b', await tx.has('b'));
+          await detour(() => call(store));
+        });
+
+        await t.throwsAsync(running, { code: refused, message: /Use tx\.[gs]et\(\)/ }, name);
+      }
+    }
+
+    t.deepEqual(await store.getMany(['a', 'b']), [undefined, undefined]);
+  });
+
+  busyFact('tx and outside() work through every detour', async (t, { store }) => {
+    for (const detour of Object.values(detours)) {
+      await store.transaction(async (tx) => {
+        const id = await outside(() => detour(() => store.increment('id')));
+        await detour(async () => tx.set('ids', `${(await tx.get('ids')) ?? ''}${id}`));
+        t.is(await codeOf(() => store.get('id')), refused, 'the context returns after outside()');
+      });
+    }
+
+    t.is(await store.get('ids'), '12345');
+  });
+
+  fact(
+    'other callers are not refused, and their reads do not make a transaction run again',
+    async (t, { store }) => {
+      const [began, done] = [gate(), gate()];
+      let runs = 0;
+      const running = store.transaction(async (tx) => {
+        runs += 1;
+        began.open();
+        await done.opened;
+        tx.set('blind', -1);
+      });
+      await began.opened;
+
+      await store.set('blind', ((await store.get<number>('blind')) ?? 0) + 1);
+      done.open();
+      await running;
+
+      t.deepEqual([runs, await store.get('blind')], [1, -1]);
+    },
+  );
+
+  fact('the context of a transaction ends with its callback', async (t, { store }) => {
+    const committed = gate();
+    let later: Promise<unknown> | undefined;
+
+    await store.transaction((tx) => {
+      later = committed.opened.then(() => store.transaction((next) => next.increment('n')));
+      tx.set('n', 1);
+    });
+    // Another transaction is running meanwhile, so a leftover context would be noticed.
+    await store.transaction(() => committed.open() ?? later);
+
+    t.is(await store.get('n'), 2);
+  });
+
+  fact("a lock's listeners run outside the caller's context", async (t, { store }) => {
+    const lock = await store.lock('l');
+    let heard: Promise<unknown> | undefined;
+    lock.signal.addEventListener('abort', () => (heard = store.set('heard', true)));
+
+    await store.transaction(() => lock.release());
+
+    t.is(await codeOf(() => heard), 'done');
+    t.true(await store.get('heard'));
+  });
+}
+
+function testPendingReads(fact: Fact): void {
+  const pause = async (microtasks: number) => {
+    for (let left = microtasks; left > 0; left -= 1) await undefined;
+  };
+  const reads = [
+    (tx) => tx.get('a'),
+    (tx) => tx.get('own'),
+    (tx) => tx.has('a'),
+    (tx) => tx.entry('a'),
+    (tx) => tx.getMany([]),
+    (tx) => tx.count({ prefix: 'a' }),
+    (tx) => tx.keys({ prefix: 'a' }).next(),
+    (tx) => tx.expire('a', 60_000),
+  ];
+
+  fact('a transaction fails if its callback returns before a read', async (t, { store }) => {
+    await store.set('a', 1);
+
+    for (const read of reads) {
+      for (const microtasks of [0, 2, 40]) {
+        const running = store.transaction(async (tx) => {
+          tx.set('own', 1);
+          // As with `forEach(async …)`. The late write must not become an unhandled rejection.
+          void read(tx).then(() => tx.set('late', 1));
+          await pause(microtasks);
+        });
+
+        await t.throwsAsync(running, { code: refused, message: /await is missing/ }, `${read}`);
+      }
+    }
+
+    t.deepEqual(await store.getMany(['own', 'late']), [undefined, undefined]);
+    t.is(await store.ttl('a'), Infinity);
+  });
+
+  fact(
+    'a missing await is also found in a lookup, and with an idempotency key',
+    async (t, { store }) => {
+      const lookUp = (tx) => ({ a: tx.get('a') });
+      const options = { once: { key: 'key', fingerprint: null } };
+
+      t.is(await codeOf(() => store.transaction(lookUp)), refused);
+      t.is(await codeOf(() => store.transaction((tx) => void tx.get('a'), options)), refused);
+      t.is(await store.transaction(() => 'unused', options), 'unused');
+    },
+  );
+
+  fact('a read resolves only after the code that earlier reads resume', async (t, { store }) => {
+    await store.transaction(async (tx) => {
+      tx.set('own', 1);
+      void tx.get('a').then(async () => {
+        await pause(40);
+        tx.set('early', true);
+      });
+      await tx.get('own');
+    });
+
+    t.true(await store.get('early'));
+  });
+}
+
+function testLocks(fact: Fact, busyFact: Fact): void {
+  busyFact('a write inside withLock() is fenced, through any handle', async (t, stage) => {
+    const { store } = stage;
+    const other = await stage.open();
+
+    await store.withLock('l', async (_, signal) => {
+      await Promise.all(Array.from({ length: 300 }, () => other.increment('held')));
+      await Promise.all([once(signal, 'abort'), store.breakLock('l')]);
+      for (const [name, detour] of Object.entries(detours)) {
+        for (const handle of [store, other])
+          t.is(await codeOf(() => detour(() => handle.set('a', 1))), 'RAFT_LEASE_ENDED', name);
+      }
+      const inner = () => store.withLock('inner', (locked) => locked.set('a', 1));
+      t.is(await codeOf(inner), 'RAFT_LEASE_ENDED');
+    });
+
+    t.deepEqual(await store.getMany(['held', 'a']), [300, undefined]);
+  });
+
+  fact(
+    'withLock() waits for unawaited writes on the store, and does not fence later ones',
+    async (t, { store, supports }) => {
+      const released = gate();
+      const writes: Promise<unknown>[] = [];
+      const slowly = async (tx) => tx.set('slow', await sleep(supports.clock, 20));
+
+      await store.withLock('l', () => {
+        writes.push(store.increment('n'), store.transaction(slowly));
+        writes.push(released.opened.then(() => store.increment('n')));
+      });
+      t.deepEqual([await store.get('n'), await store.has('slow')], [1, true]);
+      await store.withLock('other', () => released.open() ?? Promise.all(writes));
+
+      t.is(await store.get('n'), 2);
+    },
+  );
+
+  busyFact('a lock that an enclosing withLock() holds is refused', async (t, stage) => {
+    const [store, other] = [stage.store, await stage.open()];
+    const options = { timeoutMs: 20_000 };
+    const again = () => store.withLock('a', () => 'inner', options);
+    const calls = [again, () => other.lock('a', options), () => store.withLock('b', again)];
+
+    await store.withLock('a', async () => {
+      for (const [name, detour] of Object.entries(detours))
+        for (const call of calls) t.is(await codeOf(() => detour(call)), refused, name);
+    });
+
+    t.deepEqual(await store.locks(), []);
+  });
+
+  fact('with outside(), background work waits for the same lock', async (t, { store }) => {
+    const order: string[] = [];
+    let background: Promise<unknown> | undefined;
+
+    await store.withLock('a', async () => {
+      background = outside(() => store.withLock('a', () => order.push('background')));
+      await store.set('key', 1);
+      order.push('holder');
+    });
+    await background;
+
+    t.deepEqual(order, ['holder', 'background']);
+  });
+}
