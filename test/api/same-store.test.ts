@@ -45,12 +45,20 @@ test('a shared store is the same under every path of its directory @slow', async
   t.deepEqual([await verdictOf(store, other), await verdictOf(other, store)], [refused, refused]);
 });
 
-withEtcd('an etcd is the same store under every address, but not with another prefix', async (t) => {
-  const url = urlOf(await etcd());
-  await using store = await openStore(url, { prefix: 'same/' });
-  await using renamed = await openStore(url.replace('127.0.0.1', 'localhost'), { prefix: 'same/' });
-  await using other = await openStore(url, { prefix: 'other/' });
+withEtcd(
+  'an etcd is the same store under every address, but not with another prefix',
+  async (t) => {
+    const url = urlOf(await etcd());
+    await using store = await openStore(url, { prefix: 'same/' });
+    await using renamed = await openStore(url.replace('127.0.0.1', 'localhost'), {
+      prefix: 'same/',
+    });
+    await using other = await openStore(url, { prefix: 'other/' });
 
-  t.regex(url, /127\.0\.0\.1/);
-  t.deepEqual([await verdictOf(store, renamed), await verdictOf(store, other)], [refused, 'done']);
-});
+    t.regex(url, /127\.0\.0\.1/);
+    t.deepEqual(
+      [await verdictOf(store, renamed), await verdictOf(store, other)],
+      [refused, 'done'],
+    );
+  },
+);
