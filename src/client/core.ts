@@ -72,7 +72,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     requestTimeoutMs: callTimeoutMs,
     readBudget,
     bounds,
-    storeId: () => setup.storeId ?? peer?.directory ?? setup.run,
+    storeId: () => setup.storeId ?? setup.run,
   };
   const engine = { ...engineOptionsOf(requests), ...own, ...setup.engine };
   return {

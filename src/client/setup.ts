@@ -25,8 +25,6 @@ import type { FailureBoard } from './routing/failure-board.js';
 export interface PeerSetup {
   /** The owner name of the client's leases and locks. It stays the same across host failovers. */
   readonly owner: string;
-  /** The path of the store's directory. */
-  readonly directory?: string;
   /** Reads the nodes' shared memory. It is open only while the nodes run in this process. */
   readonly reader: StoreReader;
   /**

@@ -31,8 +31,8 @@ test("a cluster's clients are one store, and its listeners run outside the conte
   cluster.on('fault-installed', () => (heard = codeOf(() => client.set('heard', true))));
 
   t.is(await verdictOf(cluster, client), refused);
-  t.is(await client.transaction(() => codeOf(() => cluster.readIndex())), refused);
-  await cluster.transaction(async () => (await cluster.delay({ delayMs: 1 })).heal());
+  t.is(await cluster.transaction(() => codeOf(() => client.readIndex())), refused);
+  await cluster.transaction(() => cluster.link({ delayMs: 1 })[Symbol.dispose]());
   t.is(await heard, 'done');
 });
 

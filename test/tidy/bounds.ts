@@ -97,7 +97,6 @@ export const fixed = {
   'It only chooses the faster of two ways, or when a buffer is freed.': [
     'api/atomic smallBytesMax',
     'api/method-options knownMax',
-    'api/nesting sparesMax',
     'features/cache/format/payload jsonLevelsMax',
     'client/batches/batch-queue emptyMax',
     'client/watches/backlog keptBytesMax',
@@ -132,7 +131,6 @@ export const fixed = {
     'state-machine/reader triesMax',
   ],
   'It only shortens what is shown to people.': [
-    'api/nesting framesMax',
     'raft/election refusalsMax',
     'replica/log-tail',
     'state-machine/usage/',

@@ -22,6 +22,7 @@ import { RaftError } from '../../base/errors.js';
 import { isRecord } from '../../base/options/fields.js';
 import { checkOptions, type OptionTable, text } from '../../base/options/options.js';
 import { Prng } from '../../base/prng.js';
+import { unscoped } from '../../base/runtime/scope.js';
 import {
   type Installed,
   type PartitionOptions,
@@ -278,7 +279,7 @@ export class NetworkFaults {
 
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     // Wrap the function, because the same one may be registered twice.
-    const own = (message: SeenMessage): void => viewer(message);
+    const own = (message: SeenMessage): void => unscoped(() => viewer(message));
     const remove = (): void => {
       this.#viewers.delete(own);
       this.#network.setWatched(this.#viewers.size > 0);

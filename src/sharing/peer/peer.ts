@@ -149,10 +149,9 @@ export class Peer<Store extends EmbeddedClient> implements PeerView {
     const hasHost = (): boolean => this.#connection !== undefined || actor.isLocal;
     const hostFormat = (): number => this.#hostFormat;
     const { findRevision } = this.calls;
-    const directory = plan.directory.folder.path;
+    const storeId = system.files.idOf(plan.directory.folder.path);
     const peer = {
       owner,
-      directory,
       reader,
       findRevision,
       hasHost,
@@ -160,7 +159,7 @@ export class Peer<Store extends EmbeddedClient> implements PeerView {
       hostCodec: codec,
     };
     const leave = (): Promise<void> => this.#leave();
-    const setup = { actor, members, failures, options, machines, peer, leave };
+    const setup = { actor, members, failures, options, machines, peer, storeId, leave };
     this.store = plan.createStore(
       { ...setup, budget: plan.budget, bounds: plan.bounds, keepAlive: livenessSocket.keepAlive },
       this,

@@ -210,7 +210,7 @@ function testLocks(fact: Fact, busyFact: Fact): void {
     const other = await stage.open();
 
     await store.withLock('l', async (_, signal) => {
-      await Promise.all(Array.from({ length: 300 }, () => other.increment('held')));
+      await Promise.all(Array.from({ length: 300 }, (_, at) => other.set(`held/${at}`, 1)));
       await Promise.all([once(signal, 'abort'), store.breakLock('l')]);
       for (const [name, detour] of Object.entries(detours)) {
         for (const handle of [store, other])
@@ -220,7 +220,7 @@ function testLocks(fact: Fact, busyFact: Fact): void {
       t.is(await codeOf(inner), 'RAFT_LEASE_ENDED');
     });
 
-    t.deepEqual(await store.getMany(['held', 'a']), [300, undefined]);
+    t.deepEqual([await store.count({ prefix: 'held/' }), await store.has('a')], [300, false]);
   });
 
   fact(

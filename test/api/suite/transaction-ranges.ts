@@ -97,7 +97,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
         t.is(namesOf(await all(tx.keys({ gt: 'k/a', lt: 'k/g' }))), 'def');
         t.is(await tx.count({ gt: 'k/e', lt: 'k/e' }), 0);
         const [a, d] = await all(tx.entries({ prefix }));
-        const { createRevision } = await store.entry('k/d');
+        const { createRevision } = stored.find(({ key }) => key === 'k/d');
         t.like(a, { revision: 0, version: 1, createRevision: 0 });
         t.like(d, { revision: 0, version: 2, createRevision });
       });
