@@ -3,12 +3,14 @@
  * package. Only changes that docs/compatibility.md allows justify an entry. Empty the three lists
  * after each release.
  */
+import { wholeStoreEdits } from './whole-store-edits.js';
 
 /** The replacements in each compiled file. A file is named below test/, without its extension. */
 type Edits = Record<string, Record<string, string>>;
 
 /** The changelog's upgrade steps, applied to the old tests so that these still run. */
 export const upgradeSteps: Record<string, Edits> = {
+  'a range includes records only if it starts inside their prefix': wholeStoreEdits,
   'data directories have format 9': {
     'releases/stored-files.both.test': { ', 8, file)': ', 9, file)' },
   },
