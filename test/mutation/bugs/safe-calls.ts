@@ -50,14 +50,14 @@ export const safeCalls: readonly Mutant[] = [
     scenario: forgotten,
     edits: [
       sender(
-        '    send(write) {',
+        '    send(given) {',
         `send(write) {
           return this.#once(write).catch((error) => {
             if (!this.#core.engine.retry || error?.code !== 'RAFT_SESSION_EXPIRED') throw error;
             return this.send(write);
           });
         }
-        #once(write) {`,
+        #once(given) {`,
       ),
     ],
   },
@@ -163,7 +163,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'range-misses-own-write',
     title: "a range read in a transaction does not see the transaction's own earlier writes",
     seen: design,
-    edits: [editOf('api/transactions/range.js')('Array.from(writes)', '[]')],
+    edits: [editOf('api/transactions/range.js')('Array.from(byKey)', '[]')],
   },
   {
     id: 'increment-lost-in-transaction',
