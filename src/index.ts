@@ -33,6 +33,7 @@ export type {
   DeleteResult,
   ExpiryOptions,
   IdempotencyKey,
+  IncrementArguments,
   IncrementOptions,
   Key,
   KeyRange,

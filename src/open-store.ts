@@ -27,7 +27,7 @@ export interface OpenOptions extends ClusterOptions {
    * nodes, and another process takes over when that one exits. If false, a second process that
    * opens the directory fails with `RAFT_STORAGE_LOCKED`. Default: false.
    */
-  readonly shared?: boolean;
+  readonly shared?: boolean | undefined;
 }
 
 /**
@@ -53,7 +53,7 @@ export interface OpenOptions extends ClusterOptions {
  * await store.set('answer', 42);
  */
 export function openStore<V = Value>(
-  options?: OpenOptions & { readonly shared?: false },
+  options?: OpenOptions & { readonly shared?: false | undefined },
 ): Promise<EmbeddedStore<V>>;
 /**
  * Opens a store that all local processes with the same `dataDir` share (docs/guide/processes.md).

@@ -66,7 +66,7 @@ export interface IncarnationEnd {
  */
 export async function runActor<Data = unknown>(
   start: StartActor<Data>,
-  { canBlock = true }: { readonly canBlock?: boolean } = {},
+  { canBlock = true }: { readonly canBlock?: boolean | undefined } = {},
 ): Promise<void> {
   // The type of the data cannot be checked here. Only the author of the child spec knows it.
   const begin = start as StartActor<never>;

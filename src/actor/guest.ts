@@ -109,7 +109,7 @@ export interface GuestEnd {
 export function openGuest(
   port: GuestPort,
   start: StartGuest = messageActor(() => ({})),
-  { clock = systemClock }: { readonly clock?: Clock } = {},
+  { clock = systemClock }: { readonly clock?: Clock | undefined } = {},
 ): Promise<Guest> {
   return new Promise((resolve, reject) => {
     const control = requestToJoin(checkOption(portOption, 'port', port));

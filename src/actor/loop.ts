@@ -74,7 +74,11 @@ export class Loop {
   #timerMs = never;
 
   /** Set `canBlock` only if the thread does nothing but run its actors. */
-  constructor(space: Space, bell: ActorId, { canBlock = false }: { canBlock?: boolean } = {}) {
+  constructor(
+    space: Space,
+    bell: ActorId,
+    { canBlock = false }: { canBlock?: boolean | undefined } = {},
+  ) {
     this.space = space;
     this.#bell = bell;
     this.#canBlock = canBlock;

@@ -18,10 +18,10 @@ import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { MethodOptions } from './method-options.js';
 import type { Move, StoreOperation } from './operation.js';
 import type {
-  Amount,
   AtomicResult,
   BalsaAtomic,
   ExpiryOptions,
+  IncrementArguments,
   Key,
   MoveRange,
   MovingAtomic,
@@ -114,7 +114,7 @@ export class AtomicWrite implements BalsaAtomic {
     });
   }
 
-  increment(key: Key, ...args: Amount<Pick<SetOptions, 'ttlMs'>>): this {
+  increment(key: Key, ...args: IncrementArguments<Pick<SetOptions, 'ttlMs'>>): this {
     return this.#write(key, (bytes) =>
       incrementOf(bytes, args, checkOption(this.#engine.options.ttl, '', args[1])),
     );

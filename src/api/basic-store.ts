@@ -167,7 +167,7 @@ export interface SubmitResult<Result = Value> {
 }
 
 /** The arguments that follow the key of `increment`. The amount may be omitted, but not `undefined`. */
-export type Amount<Options> = [] | [by: number, options?: Options | undefined];
+export type IncrementArguments<Options> = [] | [by: number, options?: Options | undefined];
 
 /**
  * A builder for an atomic write, created by `store.atomic()`. Its writes are applied together, and
@@ -184,7 +184,7 @@ export interface Atomic<V = Value> {
   /** Adds an operation to the atomic write that deletes `key`. */
   delete(key: Key): this;
   /** Adds an operation to the atomic write that increments a numeric key by `by` (default 1). */
-  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): this;
+  increment(key: Key, ...args: IncrementArguments<Pick<IncrementOptions, 'ttlMs'>>): this;
   /**
    * Commits the atomic write: applies all of its operations in one revision, or none of them.
    *
@@ -337,7 +337,7 @@ export interface BasicStore<V = Value> extends AsyncDisposable {
    * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value, or if the
    * sum is too large to be exact.
    */
-  increment(key: Key, ...args: Amount<IncrementOptions>): Promise<number>;
+  increment(key: Key, ...args: IncrementArguments<IncrementOptions>): Promise<number>;
 
   /**
    * Compare-and-swap: sets a key only if it has the `expected` value. Pass `undefined` as

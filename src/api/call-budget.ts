@@ -34,7 +34,7 @@ export interface OtherThreads {
  * application has set `outstandingBytesMax` explicitly.
  */
 export function callBudgetOf(given: {
-  readonly outstandingBytesMax?: number;
+  readonly outstandingBytesMax?: number | undefined;
 }): CallBudget | undefined {
   const limitBytes = given.outstandingBytesMax == null ? memoryLimitBytes() : undefined;
   return limitBytes === undefined ? undefined : { bytesMax: callBytesFor(limitBytes) };

@@ -238,7 +238,7 @@ export abstract class StoreMethods implements Store {
     return orRejected(() => this.#keyWrites.deleteMany(keys, options));
   }
 
-  increment(key: Key, ...args: api.Amount<api.IncrementOptions>): Promise<number> {
+  increment(key: Key, ...args: api.IncrementArguments<api.IncrementOptions>): Promise<number> {
     return orRejected(() => this.#keyWrites.increment(key, args));
   }
 

@@ -17,18 +17,18 @@ export interface CallOptions {
    * > 0. Default: 5,000. The store's `requestTimeoutMs` option changes the default, and a store
    * opened with `retry: true` has no default timeout.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * Aborts the call, which then rejects with the signal's reason. A write that has not been sent
    * yet has no effect. A write that was already sent may or may not be applied.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Sends the call to the node with this id, and to no other. The call fails if that node does not
    * respond. You can name a follower, because followers forward writes and linearizable reads to
    * the leader. Default: the last known leader, then other nodes if it does not respond.
    */
-  readonly node?: NodeId;
+  readonly node?: NodeId | undefined;
 }
 
 /**
@@ -75,7 +75,7 @@ export interface ReserveOptions {
    * Only net growth counts: data that the call deletes or replaces is subtracted from what it adds.
    * An integer from 0 to 1,048,576. etcd ignores this option. Default: none.
    */
-  readonly reserveBytes?: number;
+  readonly reserveBytes?: number | undefined;
 }
 
 /**
@@ -89,7 +89,7 @@ export interface IdempotencyKey {
    * How long the store remembers the idempotency key, in milliseconds. A retry after that is
    * applied again. An integer > 0. Default: a day.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /**
    * A value that describes the request, such as its body, to detect a reused idempotency key. A
    * call with the same idempotency key but a different fingerprint rejects with
@@ -101,7 +101,7 @@ export interface IdempotencyKey {
    * Called if the write turns out to be a duplicate of an earlier one with the same key. The
    * callback runs before the call resolves, and the duplicate changes nothing. Default: none.
    */
-  readonly onRepeat?: () => void;
+  readonly onRepeat?: (() => void) | undefined;
 }
 
 /**
@@ -136,22 +136,22 @@ export interface ReadOptions extends CallOptions {
    *   the node is partitioned. Successive reads from one node never go back in time unless it
    *   restarts.
    */
-  readonly consistency?: Consistency;
+  readonly consistency?: Consistency | undefined;
   /**
    * Reads the data as it was at this store revision. The call rejects with `RAFT_COMPACTED` if that
    * revision has been compacted. It rejects with `RAFT_INVALID_OPTION` if the store has not reached
    * that revision, or, for a `stale` read, if the queried node has not applied it yet. `peek` and
    * `ttl` do not accept this option. Default: the latest revision.
    */
-  readonly revision?: number;
+  readonly revision?: number | undefined;
 }
 
 /** The options of the range reads `entries`, `keys` and `count`. */
 export interface RangeOptions extends ReadOptions {
   /** The maximum number of entries to read from the range. An integer > 0. Default: all. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** Reads in descending key order. Default false. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
 }
 
 /**
@@ -175,7 +175,7 @@ export interface ExpiryOptions {
    * nothing is written: the call resolves with `succeeded: false`, and a transaction rejects. Cannot
    * be combined with `ttlMs` or `leaseId`. Default false.
    */
-  readonly keepTtl?: boolean;
+  readonly keepTtl?: boolean | undefined;
 }
 
 /** The options of `set`, including its conditions and TTL. */
@@ -220,15 +220,15 @@ export interface WatchOptions {
    * watch reports every write that starts after the `watch()` call, and it may also report earlier
    * writes that this client has not seen yet.
    */
-  readonly since?: number;
+  readonly since?: number | undefined;
   /**
    * The id of the node that the watch gets its changes from. No other node is used. No changes
    * arrive while that node is partitioned, and the watch fails with `RAFT_NODE_DOWN` if the node
    * dies or is removed. Default: the leader.
    */
-  readonly node?: NodeId;
+  readonly node?: NodeId | undefined;
   /** Aborts the watch, which then fails with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The options of `store.lease()`, `store.lock()` and `store.withLock()`. */
@@ -237,7 +237,7 @@ export interface LeaseOptions extends CallOptions, ReserveOptions {
    * The time to live of the lease or lock, in milliseconds. It expires at most this long after the
    * thread or process that holds it exits. An integer > 0. Default: 10,000.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
 }
 
 /** The options of `store.breakLock()`, which forcibly releases a lock that someone holds. */

@@ -20,7 +20,6 @@
  * A failed read is always `rejected`.
  */
 import type {
-  Amount,
   Atomic,
   AtomicResult,
   BasicStore,
@@ -28,6 +27,7 @@ import type {
   CommitOptions,
   DeleteResult,
   ExpiryOptions,
+  IncrementArguments,
   IncrementOptions,
   Key,
   KeyRange,
@@ -179,7 +179,7 @@ export interface Transaction<V = Value> extends BasicTransaction<V> {
    * The method does not return the new number. A later read of the key in the same transaction sees
    * the sum, but that read can conflict with other writes like any other.
    */
-  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): void;
+  increment(key: Key, ...args: IncrementArguments<Pick<IncrementOptions, 'ttlMs'>>): void;
 
   /** Returns the backend, codec and limits of the store that runs the transaction. */
   info?(): StoreInfo;
@@ -215,7 +215,10 @@ export interface StoreOrTransaction<V = Value>
   /** Deletes several keys atomically. */
   deleteMany(keys: Iterable<string>): WriteCompletion;
   /** Adds `by` (default 1) to the number at a key. */
-  increment(key: Key, ...args: Amount<Pick<IncrementOptions, 'ttlMs'>>): WriteCompletion;
+  increment(
+    key: Key,
+    ...args: IncrementArguments<Pick<IncrementOptions, 'ttlMs'>>
+  ): WriteCompletion;
 }
 
 // TypeScript compares a method type inside an intersection bivariantly, even when it is used as a

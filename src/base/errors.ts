@@ -109,7 +109,7 @@ export interface RaftErrorOptions {
   /** The error that caused this one. Default: none. */
   readonly cause?: unknown;
   /** Structured information for the code that handles the error. Default: no details. */
-  readonly details?: ErrorDetails;
+  readonly details?: ErrorDetails | undefined;
   /**
    * The function that `error.settle()` calls to find out whether the request took effect. Default:
    * the outcome stays unknown.

@@ -47,14 +47,14 @@ export interface ConnectOptions extends WaitOptions {
    * client. Without an id, all `connect` calls in a thread share one client. Default: a generated
    * id such as `c1`.
    */
-  readonly id?: string;
+  readonly id?: string | undefined;
   /**
    * Whether the client's requests keep retrying through transient faults. If true, requests have no
    * default timeout. If this value differs from the cluster's `retry` option, `connect` opens a
    * separate client instead of reusing the one that the thread shares. Default: the cluster's
    * setting.
    */
-  readonly retry?: boolean;
+  readonly retry?: boolean | undefined;
 }
 
 /**

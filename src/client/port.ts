@@ -13,7 +13,7 @@ import { type GuestPort, openGuest } from '../actor/guest.js';
 import { bugError, isRaftError } from '../base/errors.js';
 import { MemberTable } from '../base/memory/member-table.js';
 import { SizeBoard } from '../base/memory/size-board.js';
-import { flag, type Option, type OptionTable } from '../base/options/options.js';
+import { type Filled, flag, type Option, type OptionTable } from '../base/options/options.js';
 import { sleep, timeoutClock, wallClockMs } from '../base/time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
@@ -66,17 +66,17 @@ export interface PortOptions {
    * The option applies to clients that connect with the result of this `cluster.port()` call.
    * Default: true.
    */
-  readonly memoryReads?: boolean;
+  readonly memoryReads?: boolean | undefined;
   /**
    * How long clients wait for a response before they resend a call, in milliseconds. A client waits
    * at most a third of the call's timeout. The wait starts again when the leader reports that the
    * write is still being replicated, or when the node responds to an earlier request. Raise this
    * option if a single request takes longer to reach a node and return. An integer > 0. Default: 500.
    */
-  readonly resendMs?: number;
+  readonly resendMs?: number | undefined;
 }
 
-export const portOptions: OptionTable<Required<PortOptions>> = {
+export const portOptions: OptionTable<Filled<PortOptions>> = {
   memoryReads: flag(true),
   resendMs,
 };

@@ -246,7 +246,7 @@ export class Cluster
     node: NodeId,
     options: WaitOptions & {
       /** The maximum number of log entries to return. 1 to 1,000, default 20. */
-      readonly entriesMax?: number;
+      readonly entriesMax?: number | undefined;
     } = {},
   ): Promise<LogTail> {
     return this.#observer.log(node, options);
@@ -277,7 +277,7 @@ export class Cluster
     index: number,
     options: WaitOptions & {
       /** The nodes to wait for. Default: all running nodes, at least one. */
-      readonly nodes?: readonly NodeId[];
+      readonly nodes?: readonly NodeId[] | undefined;
     } = {},
   ): Promise<void> {
     return this.#waits.waitForApplied(index, options);

@@ -6,7 +6,9 @@
  * log, the history and the calls in flight may be lowered. Options that the application set
  * explicitly are never changed.
  */
+
 import { usableMemoryBytes } from '../base/memory/process-limit.js';
+import type { Omissible } from '../base/options/options.js';
 import { fitToAddressSpace } from './address-space.js';
 import { callBytesOf, type Limits, logBudgetOf, type Sizes, storeBytesOf } from './memory-limit.js';
 
@@ -24,7 +26,7 @@ interface Ceilings {
  */
 export function fitToProcess<Options extends Sizes>(
   defaults: Options,
-  given: Partial<Limits>,
+  given: Omissible<Limits>,
 ): Options {
   const reserved = fitToAddressSpace(defaults, (bytes) =>
     applyCeilings(defaults, given, { storeBytes: bytes, logBytes: bytes, historyBytes: bytes }),
@@ -50,7 +52,7 @@ export function fitToProcess<Options extends Sizes>(
  */
 function applyCeilings<Options extends Sizes>(
   options: Options,
-  given: Partial<Limits>,
+  given: Omissible<Limits>,
   ceilings: Ceilings,
 ): Options {
   const { storeBytes = Infinity, logBytes = Infinity } = ceilings;

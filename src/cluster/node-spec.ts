@@ -12,6 +12,7 @@ import type { Host } from '../actor/host.js';
 import type { ChildSpec } from '../actor/supervisor/child-spec.js';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
 import { packError } from '../base/errors.js';
+import type { Filled } from '../base/options/options.js';
 import { wallClockMs } from '../base/time/clock.js';
 import { isAbsentMachine } from '../replica/node/absent-machine.js';
 import type { NodeRecord } from '../replica/node/node-record.js';
@@ -238,7 +239,7 @@ type Derived = 'preVote' | 'checkQuorum' | 'leaseDriftTicks' | 'inflightEntriesM
 /** Returns the options of the Raft core, with times converted to ticks. */
 export function raftOptionsOf(
   options: ResolvedOptions,
-): NodeRecord['raft'] & Required<Pick<NodeRecord['raft'], Derived>> {
+): NodeRecord['raft'] & Filled<Pick<NodeRecord['raft'], Derived>> {
   const { tickMs, electionTimeout, heartbeatMs, leaseDriftMs, entryBytesMax } = options;
   const heartbeatTicks = Math.max(1, Math.round(heartbeatMs / tickMs));
   const electionTicksMin = Math.max(heartbeatTicks + 1, Math.ceil(electionTimeout.minMs / tickMs));

@@ -70,7 +70,10 @@ export interface ObservationMethods {
    * Reads the last entries of a node's Raft log (20 by default), and returns a short summary of
    * each. Rejects with `RAFT_NODE_DOWN` if the node is down.
    */
-  log(node: NodeId, options?: WaitOptions & { readonly entriesMax?: number }): Promise<LogTail>;
+  log(
+    node: NodeId,
+    options?: WaitOptions & { readonly entriesMax?: number | undefined },
+  ): Promise<LogTail>;
 
   /**
    * Reports how long a node's event-loop iterations ("turns") took since the previous call.
@@ -97,7 +100,7 @@ export interface ObservationMethods {
    */
   waitForApplied(
     index: number,
-    options?: WaitOptions & { readonly nodes?: readonly NodeId[] },
+    options?: WaitOptions & { readonly nodes?: readonly NodeId[] | undefined },
   ): Promise<void>;
 
   /**

@@ -158,7 +158,7 @@ export class ClusterObserver {
 
   async log(
     node: NodeId,
-    options: WaitOptions & { readonly entriesMax?: number } = {},
+    options: WaitOptions & { readonly entriesMax?: number | undefined } = {},
   ): Promise<LogTail> {
     const { entriesMax, ...limit } = copyOptions(options, ['entriesMax', 'timeoutMs', 'signal']);
     const most = checkOption(logLength, 'entriesMax', entriesMax);

@@ -16,6 +16,7 @@ import {
   checkOption,
   checkOptions,
   describe,
+  type Filled,
   flag,
   group,
   integer,
@@ -47,7 +48,7 @@ interface ChangedOptions {
   /** The minimum and maximum election timeout. */
   readonly electionTimeout: TimeoutRange;
   /** Limits how often a node is restarted after its thread dies. */
-  readonly restart: Required<RestartOptions>;
+  readonly restart: Filled<RestartOptions>;
   /** The directory of each node, or `undefined` if the data is in memory. */
   readonly dataDir: Readonly<Record<string, string>> | undefined;
   /** The backup file to start from, or `undefined` if the cluster starts empty. */
@@ -66,7 +67,7 @@ interface ChangedOptions {
   readonly worker: string | undefined;
 }
 
-type CheckedOptions = Required<
+type CheckedOptions = Filled<
   Omit<ClusterOptions, keyof ChangedOptions | 'nodes' | 'stateMachine'>
 > &
   ChangedOptions & {
@@ -166,7 +167,7 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },
   syncIntervalMs: integer({ min: 1, max: 60_000, default: 100 }),
   seed: () => ({ ...clusterSeed, default: randomSeed(), defaultInWords: 'a random one' }),
-  restart: group<Required<RestartOptions>>(
+  restart: group<Filled<RestartOptions>>(
     {
       intensity: integer({ min: 0, max: 1_000_000, default: 100 }),
       periodMs: integer({ min: 1, max: dayMs, default: 10_000 }),

@@ -31,9 +31,9 @@ import type { ClusterObserver } from './observer.js';
 /** The options of `waitForLeader`: which leader to wait for, and for how long. */
 export interface LeaderOptions extends WaitOptions {
   /** Wait for a leader whose term is higher than this one. Default 0. */
-  readonly afterTerm?: number;
+  readonly afterTerm?: number | undefined;
   /** The nodes to accept as leader. The call waits until one of them leads. Default: all. */
-  readonly among?: readonly NodeId[];
+  readonly among?: readonly NodeId[] | undefined;
 }
 
 const nodeList = optional(listOf(text('a node name'), 'node names'));
@@ -77,7 +77,7 @@ export class Waits {
 
   async waitForApplied(
     index: number,
-    options: WaitOptions & { readonly nodes?: readonly NodeId[] } = {},
+    options: WaitOptions & { readonly nodes?: readonly NodeId[] | undefined } = {},
   ): Promise<void> {
     checkOption(logIndex, 'index', index);
     const { nodes: ids, ...limit } = checkOptions(appliedOptions, options);

@@ -28,7 +28,7 @@ export interface EtcdCredentials {
   /** The client certificate, for etcd servers that require one (`--client-cert-auth`). */
   readonly certChain?: string | Uint8Array;
   /** The private key of the client certificate in `certChain`. Specify both or neither. */
-  readonly privateKey?: string | Uint8Array;
+  readonly privateKey?: string | Uint8Array | undefined;
 }
 
 /** Options for how `openStore` connects to an external etcd and stores its data there. */
@@ -48,33 +48,33 @@ export interface EtcdOptions {
    * The format in which values are stored in etcd. Other etcd clients can read the `json` and
    * `bytes` formats, but not the `balsa` format. Default: `balsa`.
    */
-  readonly codec?: CodecName;
+  readonly codec?: CodecName | undefined;
   /**
    * The timeout in milliseconds for `openStore` and for calls without `timeoutMs`. An integer > 0.
    * Default: 5,000.
    */
-  readonly requestTimeoutMs?: number;
+  readonly requestTimeoutMs?: number | undefined;
   /**
    * Retries calls through transient faults, such as the loss of an etcd member. Each call takes
    * effect exactly once, so this option cannot be combined with `exactlyOnce: false`.
    * A call keeps retrying until its own `signal` or `timeoutMs` stops it.
    * Default: false.
    */
-  readonly retry?: boolean;
+  readonly retry?: boolean | undefined;
   /**
    * The maximum encoded size in bytes of a value, or of all values in one write. etcd does not
    * report its own limit, `--max-request-bytes`, so set this option to match it. etcd recommends
    * at most 10 MiB. The range is 64 bytes to 256 MiB. Default: 10 MiB.
    */
-  readonly valueBytesMax?: number;
+  readonly valueBytesMax?: number | undefined;
   /**
    * The maximum encoded size in bytes of all writes that one client may have in flight. Further
    * writes reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default
    * is an eighth of the container's memory limit, and all stores in a thread share that amount.
    */
-  readonly outstandingBytesMax?: number;
+  readonly outstandingBytesMax?: number | undefined;
   /** The maximum number of open watches per client. 1 to 8,388,608, default 250,000. */
-  readonly watchesMax?: number;
+  readonly watchesMax?: number | undefined;
   /**
    * Adds a hidden idempotency key to each write, so that the store can resend the write safely. A
    * write that has failed is never applied after the store's next write to the same key, and its
@@ -83,7 +83,7 @@ export interface EtcdOptions {
    * outcome stays unknown, and it may still undo a later write. The adapters and the cache use
    * idempotency keys even then. Default: true.
    */
-  readonly exactlyOnce?: boolean;
+  readonly exactlyOnce?: boolean | undefined;
   /**
    * Stores locks under their own key prefix in etcd, apart from the application's keys. Each lock
    * is represented by etcd keys. Without this option, those keys are mixed with your data, where
@@ -96,7 +96,7 @@ export interface EtcdOptions {
    * Connects through an HTTP proxy. The proxy is taken from `grpc_proxy`, `https_proxy` or
    * `http_proxy`, unless `no_proxy` lists the host. Default false: the store connects directly.
    */
-  readonly httpProxy?: boolean;
+  readonly httpProxy?: boolean | undefined;
 }
 
 /** `EtcdCredentials` after validation. */

@@ -190,7 +190,10 @@ export class EtcdStore extends StoreMethods {
    * Calls on one key are queued. If the previous call was an increment too, its sum is used as a
    * guess instead of a read, and `Writer` retries if the guess is wrong.
    */
-  override async increment(key: Key, ...args: api.Amount<api.IncrementOptions>): Promise<number> {
+  override async increment(
+    key: Key,
+    ...args: api.IncrementArguments<api.IncrementOptions>
+  ): Promise<number> {
     const call = checkOption(this.common.options.increment, '', args[1]);
     // A lock or the `once` option needs extra guards, which the general write path adds.
     if (isGuarded(call) || mayAffect(this.common.info.client))

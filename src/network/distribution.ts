@@ -5,7 +5,7 @@
  */
 
 import { assertNever } from '../base/errors.js';
-import { decimal, type Option, variants } from '../base/options/options.js';
+import { decimal, type Filled, type Option, variants } from '../base/options/options.js';
 import type { Prng } from '../base/prng.js';
 
 /**
@@ -24,8 +24,8 @@ export type Distribution =
   | {
       readonly kind: 'exponential';
       readonly meanMs: number;
-      readonly minMs?: number;
-      readonly maxMs?: number;
+      readonly minMs?: number | undefined;
+      readonly maxMs?: number | undefined;
     }
   /**
    * Pareto-distributed delays, which have a heavy tail like those of real networks: P(delay > x) =
@@ -37,7 +37,7 @@ export type Distribution =
       readonly kind: 'pareto';
       readonly minMs: number;
       readonly shape: number;
-      readonly maxMs?: number;
+      readonly maxMs?: number | undefined;
     };
 
 /** The longest allowed delay: one hour. */
@@ -47,11 +47,11 @@ export const delayMsMax = 3_600_000;
 const tailMsMax = 60_000;
 
 /** A fixed delay, or a distribution with every default filled in. */
-export type CheckedDelay = number | Required<Distribution>;
+export type CheckedDelay = number | Filled<Distribution>;
 
 const anyMs = msFrom(0);
 
-export const distributions: Option<Required<Distribution>> = variants<Required<Distribution>>({
+export const distributions: Option<Filled<Distribution>> = variants<Filled<Distribution>>({
   uniform: { minMs: anyMs, maxMs: ({ minMs }) => msFrom(minMs) },
   exponential: {
     minMs: { ...anyMs, default: 0 },

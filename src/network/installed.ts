@@ -6,7 +6,14 @@
  * dropping them, so the caller of `release` can choose whether those frames are delivered.
  */
 
-import { checkOptions, flag, type OptionTable, oneOf, text } from '../base/options/options.js';
+import {
+  checkOptions,
+  type Filled,
+  flag,
+  type OptionTable,
+  oneOf,
+  text,
+} from '../base/options/options.js';
 import type { Coverage } from './coverage.js';
 
 /**
@@ -18,10 +25,10 @@ export interface ReleaseOptions {
    * Whether the messages that the fault held back are delivered. Otherwise they are dropped, and
    * counted as `dropped-discard` in the `network` field of `cluster.metrics()`. Default: true.
    */
-  readonly deliver?: boolean;
+  readonly deliver?: boolean | undefined;
 }
 
-export const releaseOptions: OptionTable<Required<ReleaseOptions>> = { deliver: flag(true) };
+export const releaseOptions: OptionTable<Filled<ReleaseOptions>> = { deliver: flag(true) };
 
 /**
  * Validates the options and returns whether to deliver held frames. Throws `RAFT_INVALID_OPTION`.
@@ -55,17 +62,17 @@ export interface PartitionOptions {
    * Whether messages on the cut links are lost, or held until the partition is healed. Default:
    * 'drop'.
    */
-  readonly mode?: PartitionMode;
+  readonly mode?: PartitionMode | undefined;
   /**
    * The name of the partition in fault events and in `cluster.faults`. Names need not be unique.
    * Default: `isolate` if you call `isolate()`, or `partition <kind>` (such as `partition halves`)
    * if you call `partition()`. In a `simulate` test, the default is always `partition`.
    */
-  readonly name?: string;
+  readonly name?: string | undefined;
 }
 
 /** The validators and defaults for `PartitionOptions`. */
-export const partitionOptions: OptionTable<Required<PartitionOptions>> = {
+export const partitionOptions: OptionTable<Filled<PartitionOptions>> = {
   mode: { ...oneOf<PartitionMode>(['drop', 'hold']), default: 'drop' },
   name: {
     ...text('a non-empty string'),

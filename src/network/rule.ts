@@ -10,6 +10,7 @@
 import {
   checkOptions,
   decimal,
+  type Filled,
   integer,
   listOf,
   type Option,
@@ -31,7 +32,7 @@ export interface Rule {
    * The network links that the fault applies to. The value `'nodes'` selects all links between
    * nodes. Default: 'nodes'.
    */
-  readonly between?: Between;
+  readonly between?: Between | undefined;
   /**
    * The kinds of network message that the rule matches. Nodes send each other `append-entries`,
    * `heartbeat`, `request-vote`, `pre-vote`, `read-index` and `install-snapshot`, a response to
@@ -39,23 +40,23 @@ export interface Rule {
    * `read`, and a node responds to a write with `write-reply`. If you pass an unknown kind, the
    * error lists all kinds. Default: all.
    */
-  readonly kinds?: readonly string[];
+  readonly kinds?: readonly string[] | undefined;
   /** A filter on the fields of Raft messages, such as `{ term: 2 }`. Default: all messages. */
-  readonly content?: ContentPredicate;
+  readonly content?: ContentPredicate | undefined;
   /** The number of matching messages to let through before the rule takes effect. Default: 0. */
-  readonly skip?: number;
+  readonly skip?: number | undefined;
   /** The maximum number of messages that the rule applies to. Default: `Infinity`. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /**
    * Seeds this rule's random choices, independently of the cluster's seed. A safe integer or a
    * string. Default: derived from the seed of the cluster and the number of earlier rules.
    */
-  readonly seed?: number | string;
+  readonly seed?: number | string | undefined;
   /**
    * The name that identifies the rule in events, traces and `cluster.faults`. Default: the kind of
    * its effect.
    */
-  readonly name?: string;
+  readonly name?: string | undefined;
 }
 
 /**
@@ -64,22 +65,26 @@ export interface Rule {
  */
 export type Effect =
   /** Drops the message. */
-  | { readonly kind: 'drop'; readonly rate?: number }
+  | { readonly kind: 'drop'; readonly rate?: number | undefined }
   /**
    * Delays the message. `delay` is a number of milliseconds, or a probability distribution from
    * which each delay is drawn. Messages on the same link stay in order.
    */
   | { readonly kind: 'delay'; readonly delay: number | Distribution }
   /** Duplicates the message: sends `copies` (1 to 100, default 1) extra copies after it. */
-  | { readonly kind: 'duplicate'; readonly rate?: number; readonly copies?: number }
+  | {
+      readonly kind: 'duplicate';
+      readonly rate?: number | undefined;
+      readonly copies?: number | undefined;
+    }
   /**
    * Lets the message arrive out of order. The message gets a uniformly distributed delay from 0 to
    * `withinMs` (up to 3,600,000). It can overtake delayed messages, and others can overtake it
    * while it waits.
    */
-  | { readonly kind: 'reorder'; readonly rate?: number; readonly withinMs: number }
+  | { readonly kind: 'reorder'; readonly rate?: number | undefined; readonly withinMs: number }
   /** Flips one bit of the message. An empty message is left unchanged. */
-  | { readonly kind: 'corrupt'; readonly rate?: number }
+  | { readonly kind: 'corrupt'; readonly rate?: number | undefined }
   /**
    * Limits the bandwidth of each link to `bytesPerSecond` (1 to 1e12). Messages that have to wait
    * form a queue of at most `queueBytesMax` (1 to 2^30, default 2^20). A message that does not fit
@@ -89,7 +94,7 @@ export type Effect =
   | {
       readonly kind: 'throttle';
       readonly bytesPerSecond: number;
-      readonly queueBytesMax?: number;
+      readonly queueBytesMax?: number | undefined;
     }
   /**
    * Holds the matching messages back until the rule is removed. To remove the rule, call
@@ -133,7 +138,7 @@ export type CheckedEffect =
   | Complete<Exclude<Effect, { readonly kind: 'delay' }>>
   | { readonly kind: 'delay'; readonly delay: CheckedDelay };
 
-type Complete<T> = T extends unknown ? Required<T> : never;
+type Complete<T> = T extends unknown ? Filled<T> : never;
 
 /** A validated rule with every default filled in. */
 export interface CheckedRule {
@@ -214,24 +219,24 @@ function scopeIn(participants: Participants): OptionTable<Scope> {
  */
 export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'> {
   /** The fraction of messages that are lost, from 0 to 1. Default: 0. */
-  readonly lossRate?: number;
+  readonly lossRate?: number | undefined;
   /** The delay of each message, in milliseconds or as a distribution. Default: 0. */
-  readonly delayMs?: number | Distribution;
+  readonly delayMs?: number | Distribution | undefined;
   /** The fraction of messages that arrive twice, from 0 to 1. Default: 0. */
-  readonly duplicateRate?: number;
+  readonly duplicateRate?: number | undefined;
   /** The fraction of messages in which a bit is flipped, from 0 to 1. Default: 0. */
-  readonly corruptRate?: number;
+  readonly corruptRate?: number | undefined;
   /** The fraction of messages that may arrive out of order, from 0 to 1. Default: 0. */
-  readonly reorderRate?: number;
+  readonly reorderRate?: number | undefined;
   /** The maximum extra delay of a reordered message, in milliseconds. Default: 10. */
-  readonly reorderWithinMs?: number;
+  readonly reorderWithinMs?: number | undefined;
   /** The bandwidth of each link, in bytes per second. Default: no limit. */
-  readonly bytesPerSecond?: number;
+  readonly bytesPerSecond?: number | undefined;
   /**
    * How many bytes may queue on a link that `bytesPerSecond` limits. Further messages are dropped.
    * Default: 1 MiB.
    */
-  readonly queueBytesMax?: number;
+  readonly queueBytesMax?: number | undefined;
 }
 
 /** The `LinkOptions` that modify the effect of another option. */

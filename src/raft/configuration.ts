@@ -71,11 +71,11 @@ export interface ConfigurationOptions {
   /** The voting members. At least one is required. */
   readonly voters: readonly NodeId[];
   /** The old voters, if the configuration is joint (Raft paper §6). Default: none. */
-  readonly outgoing?: readonly NodeId[];
+  readonly outgoing?: readonly NodeId[] | undefined;
   /** The members that receive the log but do not vote. Default: none. */
-  readonly learners?: readonly NodeId[];
+  readonly learners?: readonly NodeId[] | undefined;
   /** The outgoing voters that become learners when joint consensus ends. Default: none. */
-  readonly demoted?: readonly NodeId[];
+  readonly demoted?: readonly NodeId[] | undefined;
 }
 
 /** Validates and normalizes a configuration. Throws a TypeError or RangeError if it is invalid. */

@@ -58,18 +58,18 @@ export interface RaftOptions {
    * The initial members of the cluster. A newer configuration in `log` takes precedence. Omit this
    * option for a node that joins later, which then waits until a leader sends it the log.
    */
-  readonly configuration?: ConfigurationOptions;
+  readonly configuration?: ConfigurationOptions | undefined;
   /** The term and vote that the node persisted. Default: term 0 and no vote, as for a new node. */
-  readonly hardState?: HardState;
+  readonly hardState?: HardState | undefined;
   /**
    * A description of the log that the node stored before a restart, without entry payloads.
    * Default: an empty log.
    */
-  readonly log?: RecoveredLog;
+  readonly log?: RecoveredLog | undefined;
   /**
    * The highest log index that the state machine has already applied. Default: `log.snapshotIndex`.
    */
-  readonly applied?: number;
+  readonly applied?: number | undefined;
   /** The minimum election timeout, in ticks. Must be greater than `heartbeatTicks`. */
   readonly electionTicksMin: number;
   /** The maximum election timeout, in ticks. Must be at least `electionTicksMin`. */
@@ -87,42 +87,42 @@ export interface RaftOptions {
    * option if your storage or transport keeps only an entry's payload, and would lose its
    * `configuration` field. Default: the payload is empty.
    */
-  readonly encodeConfiguration?: (configuration: Configuration) => Uint8Array;
+  readonly encodeConfiguration?: ((configuration: Configuration) => Uint8Array) | undefined;
   /** Whether to run a PreVote round before each election (Raft dissertation 9.6). Default: true. */
-  readonly preVote?: boolean;
+  readonly preVote?: boolean | undefined;
   /**
    * Whether a leader steps down after `electionTicksMin` without contact with a quorum. With this
    * option, nodes also reject vote requests while they are in contact with a leader (Raft
    * dissertation 4.2.3, 6.2). Lease reads require it. Use the same value on all nodes. Default:
    * true.
    */
-  readonly checkQuorum?: boolean;
+  readonly checkQuorum?: boolean | undefined;
   /** The maximum number of unacknowledged entries per follower. Default: 1,024. */
-  readonly inflightEntriesMax?: number;
+  readonly inflightEntriesMax?: number | undefined;
   /**
    * The maximum number of unacknowledged payload bytes per follower. A single entry may exceed the
    * limit. Default: 8 MiB.
    */
-  readonly inflightBytesMax?: number;
+  readonly inflightBytesMax?: number | undefined;
   /**
    * The maximum number of payload bytes in one AppendEntries. A single entry may exceed the limit.
    * Default: 1 MiB.
    */
-  readonly appendBytesMax?: number;
+  readonly appendBytesMax?: number | undefined;
   /**
    * The maximum total payload size of a leader's uncommitted entries, in bytes. Only entries from
    * the leader's current term count. Beyond this limit, the leader rejects proposals. Default: 64
    * MiB.
    */
-  readonly uncommittedBytesMax?: number;
+  readonly uncommittedBytesMax?: number | undefined;
   /** The maximum number of pending ReadIndex reads, local or from followers. Default: 65,536. */
-  readonly readsMax?: number;
+  readonly readsMax?: number | undefined;
   /**
    * The maximum clock drift between two nodes over a period of `electionTicksMin`, in ticks. A
    * leader can serve reads without contacting a quorum while it holds a read lease. The lease is
    * shortened by this many ticks, plus a margin for rounding. Default: 2.
    */
-  readonly leaseDriftTicks?: number;
+  readonly leaseDriftTicks?: number | undefined;
   /**
    * Whether this node may have promised a leader, before restarting, not to vote for others.
    *
@@ -132,7 +132,7 @@ export interface RaftOptions {
    * possible leaders are known to have stopped, so that the node can vote and campaign from its
    * first tick. Default: true for a node that ran before.
    */
-  readonly mayHavePromised?: boolean;
+  readonly mayHavePromised?: boolean | undefined;
   /**
    * The minimum delay before the node starts its first election, in ticks.
    *
@@ -142,18 +142,18 @@ export interface RaftOptions {
    * is gone, and makes it start an election immediately. Without `campaigns`, that call only
    * shortens the remaining delay to at most three election timeouts. Default: 0.
    */
-  readonly startTicks?: number;
+  readonly startTicks?: number | undefined;
   /**
    * A number that must be different each time the node starts. The node uses it to keep the ids of
    * its ReadIndex requests unique across restarts. Otherwise a late response to a request from
    * before a restart could be taken for the response to a new request. An integer from 0 to
    * 1,000,000. Default: 0.
    */
-  readonly incarnation?: number;
+  readonly incarnation?: number | undefined;
 }
 
 /** Validated options, with all defaults applied. */
-export interface ResolvedRaftOptions extends Required<Omit<RaftOptions, 'configuration'>> {
+export interface ResolvedRaftOptions extends Filled<Omit<RaftOptions, 'configuration'>> {
   /** The membership in effect at the snapshot, or at the start of the log. */
   readonly membership: RaftMembership;
 }
@@ -330,3 +330,5 @@ function checkInteger(
   const problem = `${name} must be an integer ${range}, but is ${String(value)}.`;
   throw new RangeError(why === undefined ? problem : `${problem} ${why}`);
 }
+
+type Filled<T> = { [Name in keyof T]-?: Exclude<T[Name], undefined> };

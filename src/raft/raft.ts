@@ -53,7 +53,7 @@ export interface TickOptions {
    * true while a node is down, paused or cut off. Passing false lets an idle cluster stop sending
    * heartbeats. Default: true.
    */
-  readonly isAwaited?: boolean;
+  readonly isAwaited?: boolean | undefined;
 }
 
 /**
@@ -195,7 +195,10 @@ export class Raft {
    */
   leaderEnded(
     term: number,
-    options: { readonly campaigns?: boolean; readonly committed?: number } = {},
+    options: {
+      readonly campaigns?: boolean | undefined;
+      readonly committed?: number | undefined;
+    } = {},
   ): void {
     handleLeaderEnded(this.#state, term, options);
   }

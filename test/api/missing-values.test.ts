@@ -185,3 +185,34 @@ test.serial(
     await rejectsMissing(t, 'access', (options) => dashboard(cluster, options));
   },
 );
+
+test.serial('an undefined group, work limit, cache TTL or tag list is rejected', async (t) => {
+  await using store = await openStore(small);
+  const bytesMax = 2 ** 20;
+  const [queue, cache] = [
+    openQueue(store, 'q'),
+    openCache(store, 'c', { bytesMax, ttlMs: 60_000 }),
+  ];
+  const adds = [
+    (options) => queue.add(1, options),
+    (options) => queue.addMany([1], options),
+    (options) => queue.schedule('daily', '0 0 * * *', options),
+  ];
+
+  for (const add of adds) {
+    await t.throwsAsync(add({ group: undefined }), { code, message: /group: null/ });
+    await add({ group: null });
+  }
+  for (const name of ['activeMax', 'startsMax']) {
+    await rejectsMissing(t, name, (limits) => queue.setLimits(limits));
+  }
+  await rejectsMissing(t, 'ttlMs', (options) => openCache(store, 'd', { bytesMax, ...options }));
+  for (const name of ['ttlMs', 'tags']) {
+    await rejectsMissing(t, name, (options) => cache.set('a', 1, options));
+    await rejectsMissing(t, name, (options) => cache.getOrLoad('a', () => 1, options));
+  }
+
+  t.like((await queue.jobs('waiting')).jobs, [{ group: undefined }, { group: undefined }]);
+  t.is(await cache.get('a'), undefined);
+  t.true(await cache.set('a', 1, { ttlMs: Infinity, tags: [] }));
+});

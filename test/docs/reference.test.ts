@@ -15,7 +15,7 @@ import { limitsOf } from '../../build/reference/options/limits.js';
 import { optionRow } from '../../build/reference/options/option-row.js';
 import { anchorOf } from '../../build/reference/pages/markdown.js';
 import { phraseTable } from '../../build/reference/pages/phrase-table.js';
-import { integer } from '../../src/base/options/options.js';
+import { flag, integer, protective } from '../../src/base/options/options.js';
 import { lazy } from '../support/lazy.js';
 
 // Pretend to be another machine, so that a machine-dependent default makes the pages look stale.
@@ -38,9 +38,30 @@ test('the reference is up to date; if not, run `npm run reference` @slow', async
   t.deepEqual(stale, []);
 });
 
-test('every export and member has a description, and every option its default and range @slow', async (t) => {
+test('every export and member has a description, and every option its default, range and exact type @slow', async (t) => {
   const { problems } = await reference();
   t.deepEqual(problems, []);
+});
+
+test('every option that a signature declares in place accepts undefined @slow', async (t) => {
+  const text = [...(await reference()).pages.values()].join();
+
+  const types = text.match(/(?<=options\??:[^)]*\{)[^}]*\?:[^}]*/g);
+
+  const fields = types.flatMap((type) => type.split(';')).filter((field) => field.includes('?:'));
+  t.deepEqual(
+    fields.filter((field) => !/\| undefined|: unknown/.test(field)),
+    [],
+  );
+});
+
+test('the type of an option must accept undefined exactly if its table does', (t) => {
+  const table = limitsOf({ usual: flag(false), guard: protective(flag(false), 'Omit it.') });
+  const problemsOf = (name: string, type: string) =>
+    optionRow({ name, type: [type], isOptional: true, doc: '' }, table.get(name)).problems.length;
+
+  t.deepEqual([problemsOf('usual', 'boolean | undefined'), problemsOf('usual', 'boolean')], [0, 1]);
+  t.deepEqual([problemsOf('guard', 'boolean | undefined'), problemsOf('guard', 'boolean')], [1, 0]);
 });
 
 test('every link to a type or method points to the heading with that name @slow', async (t) => {

@@ -1,7 +1,7 @@
 /**
  * What the reference says of one option. A docstring states the range and the default, too, for
  * the editor. The reference takes them from the option's table, drops them from the description,
- * and reports a docstring whose default is another.
+ * and reports a docstring whose default is another, or a type that disagrees about `undefined`.
  */
 import { type Member, plainText } from '../types/model.js';
 import type { Limits } from './limits.js';
@@ -39,6 +39,7 @@ export function optionRow(option: Member, limits: Limits | undefined): OptionRow
   const problems = [
     ...(problem === undefined ? [] : [problem]),
     ...(isNumber && range === undefined ? ['has no range in an option table'] : []),
+    ...undefinedProblems(option, limits),
   ];
   const description = range === undefined ? rest : rest.replace(onlyRange, '');
   const others = limits?.dependsOn.map((name) => `\`${name}\``).join(', ');
@@ -52,6 +53,20 @@ export function optionRow(option: Member, limits: Limits | undefined): OptionRow
     description: description.trim(),
     problems,
   };
+}
+
+/**
+ * Compares the type of an option with its table. Under `exactOptionalPropertyTypes`, the type must
+ * accept `undefined` exactly if the table does.
+ */
+function undefinedProblems({ isOptional, type }: Member, limits: Limits | undefined): string[] {
+  const isAllowed = /\| undefined$|^(?:unknown|Value)$/.test(plainText(type));
+  if (!isOptional || isAllowed === !limits?.isProtective) return [];
+  return [
+    isAllowed
+      ? 'rejects undefined, but its type allows it'
+      : 'accepts undefined, but its type does not',
+  ];
 }
 
 function rangeOf({ name, type }: Member, { expected }: Limits): string | undefined {

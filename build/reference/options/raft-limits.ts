@@ -37,7 +37,10 @@ export function raftLimits(): LimitTable {
 
 /** Of `ChangeOptions`. Any other value differs from every index, so the change is refused. */
 export const changeLimits: LimitTable = new Map([
-  ['expectedIndex', { expected: 'an integer from 0', standard: undefined, dependsOn: [] }],
+  [
+    'expectedIndex',
+    { expected: 'an integer from 0', standard: undefined, isProtective: true, dependsOn: [] },
+  ],
 ]);
 
 function rangeOf(name: string): string {

@@ -118,11 +118,19 @@ export function optionCells(
 ): { accepts: string; standard: string; description: string } {
   const { range, standard, description, problems } = optionRow(option, limits?.get(option.name));
   for (const problem of problems) report(`${option.source}: ${path} ${problem}`);
-  const type = links.type(option.type);
-  const isUnion = plainText(option.type).startsWith('number |') && !range?.includes(' or a ');
+  const shown = option.isOptional ? withoutUndefined(option.type) : option.type;
+  const type = links.type(shown);
+  const isUnion = plainText(shown).startsWith('number |') && !range?.includes(' or a ');
   const accepts =
-    isUnion && range ? `${range}; or ${links.type(withoutNumber(option.type))}` : (range ?? type);
+    isUnion && range ? `${range}; or ${links.type(withoutNumber(shown))}` : (range ?? type);
   return { accepts, standard: prose(standard, links), description };
+}
+
+/** Most options accept `undefined`, so the table notes only those that reject it. */
+function withoutUndefined(type: TypeText): TypeText {
+  const last = type.at(-1);
+  if (typeof last !== 'string') return type;
+  return type.with(-1, last.replace(/ \| undefined$/, ''));
 }
 
 function withoutNumber([first = '', ...rest]: TypeText): TypeText {

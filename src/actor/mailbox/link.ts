@@ -102,12 +102,12 @@ export interface RingOptions {
    * The capacity in bytes of the ring buffer for high-priority (`control`) messages. Must be a
    * power of two. Default: 64 KiB.
    */
-  readonly controlBytes?: number;
+  readonly controlBytes?: number | undefined;
   /**
    * The capacity in bytes of the ring buffer for ordinary (`bulk`) messages. Must be a power of
    * two. The memory is allocated on demand. Default: 4 MiB.
    */
-  readonly bulkBytes?: number;
+  readonly bulkBytes?: number | undefined;
 }
 
 export function allocateLink(

@@ -21,12 +21,12 @@ export interface AskOptions {
    * The default depends on the method. `ask` waits for 5,000 ms. `Child.call`, which runs a
    * function in the actor's thread, waits for as long as the actor is alive.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * Aborting this signal rejects the call with the signal's reason. The request itself is not
    * cancelled.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface WaitSetup extends AskOptions {

@@ -8,6 +8,7 @@ import {
   checkOptions,
   decimal,
   describe,
+  type Filled,
   integer,
   type Option,
   type OptionTable,
@@ -37,19 +38,19 @@ export interface ChildSpec {
    * The numeric id to give the actor, reserved with `Supervisor.allocateActor`. Reserving an id
    * lets you connect the actor to others before it starts. Default: a new id.
    */
-  readonly actor?: ActorId;
+  readonly actor?: ActorId | undefined;
   /** The URL of the module that the actor's worker thread runs. The module must call `runActor`. */
   readonly worker: URL;
   /**
    * A thread in which to run this actor together with other actors. Default: a dedicated worker
    * thread.
    */
-  readonly host?: Host;
+  readonly host?: Host | undefined;
   /**
    * When the supervisor restarts the actor after it dies. The choices are always (`permanent`),
    * only after an abnormal exit (`transient`), and never (`temporary`). Default: `permanent`.
    */
-  readonly restart?: RestartType;
+  readonly restart?: RestartType | undefined;
   /**
    * The startup data for the actor, which it reads as `context.data`. If you pass a function, the
    * supervisor calls the function each time the actor starts, and the actor receives the return
@@ -59,25 +60,25 @@ export interface ChildSpec {
   /**
    * How long the actor may take to start, in milliseconds. Must be greater than 0. Default: 30,000.
    */
-  readonly startTimeoutMs?: number;
+  readonly startTimeoutMs?: number | undefined;
   /**
    * How long the actor may take to close before its thread is killed, in milliseconds. Default:
    * 5,000.
    */
-  readonly shutdownTimeoutMs?: number;
+  readonly shutdownTimeoutMs?: number | undefined;
   /** The memory limits of the actor's worker thread, as in `node:worker_threads`. */
-  readonly resourceLimits?: ResourceLimits;
+  readonly resourceLimits?: ResourceLimits | undefined;
   /**
    * The Node.js flags (`execArgv`) and environment (`env`) of the actor's worker thread.
    * Default: those of the supervisor's thread.
    */
-  readonly inheritance?: Inheritance;
+  readonly inheritance?: Inheritance | undefined;
 }
 
 type MayBeAbsent = 'actor' | 'data' | 'host' | 'inheritance' | 'resourceLimits';
 
 /** A validated spec, with its defaults applied. */
-export type ValidChildSpec = Required<Omit<ChildSpec, MayBeAbsent>> & Pick<ChildSpec, MayBeAbsent>;
+export type ValidChildSpec = Filled<Omit<ChildSpec, MayBeAbsent>> & Pick<ChildSpec, MayBeAbsent>;
 
 const anything: Option<unknown> = { expected: 'anything', accept: (value) => value };
 

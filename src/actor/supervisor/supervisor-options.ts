@@ -6,8 +6,10 @@
 
 import {
   decimal,
+  type Filled,
   group,
   integer,
+  type Omissible,
   type Option,
   type OptionTable,
   oneOf,
@@ -43,16 +45,7 @@ export interface Backoff {
 }
 
 export interface RestartLimits {
-  /**
-   * The maximum number of restarts that a supervisor allows within `periodMs`. If an actor (a
-   * message handler in a worker thread) dies more often, it is no longer restarted. Default: 5.
-   */
   readonly intensity: number;
-  /**
-   * The sliding window in which a supervisor counts restarts, in milliseconds. The supervisor
-   * allows at most `intensity` restarts within the window, and then stops restarting. Must be
-   * greater than 0. Default: 10,000.
-   */
   readonly periodMs: number;
   readonly backoff: Backoff;
 }
@@ -61,35 +54,46 @@ export interface RestartLimits {
  * The options of a `Supervisor`: how it restarts its actors, and how many it can have. An actor is
  * a message handler that runs in a worker thread.
  */
-export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'>> {
+export interface SupervisorOptions {
+  /**
+   * The maximum number of restarts that a supervisor allows within `periodMs`. If an actor (a
+   * message handler in a worker thread) dies more often, it is no longer restarted. Default: 5.
+   */
+  readonly intensity?: number | undefined;
+  /**
+   * The sliding window in which a supervisor counts restarts, in milliseconds. The supervisor
+   * allows at most `intensity` restarts within the window, and then stops restarting. Must be
+   * greater than 0. Default: 10,000.
+   */
+  readonly periodMs?: number | undefined;
   /**
    * Which actors the supervisor restarts when one dies. An actor is a message handler that runs in
    * a worker thread. `one-for-one` restarts only the dead actor, and `one-for-all` restarts all of
    * them. Default: `one-for-one`.
    */
-  readonly strategy?: Strategy;
+  readonly strategy?: Strategy | undefined;
   /**
    * The delay before the supervisor restarts an actor that died. An actor is a message handler that
    * runs in a worker thread. Default: 50 ms, doubling each time, at most 5,000 ms.
    */
-  readonly backoff?: Partial<Backoff>;
+  readonly backoff?: Omissible<Backoff> | undefined;
   /**
    * The maximum number of actors under one supervisor. An actor is a message handler that runs in a
    * worker thread. The supervisor itself counts as one, and so does each `openGuest` connection
    * from another thread. An integer from 2 to 65,536. Default: 256.
    */
-  readonly actorsMax?: number;
+  readonly actorsMax?: number | undefined;
   /** The clock for timeouts and backoff. Default: the system clock. */
-  readonly clock?: Clock;
+  readonly clock?: Clock | undefined;
   /**
    * The default sizes of the ring buffers that carry messages between two actors. An actor is a
    * message handler that runs in a worker thread. `supervisor.connect()` can override the sizes for
    * one pair of actors.
    */
-  readonly linkOptions?: RingOptions;
+  readonly linkOptions?: RingOptions | undefined;
 }
 
-type ValidSupervisorOptions = Required<Omit<SupervisorOptions, 'backoff'>> & RestartLimits;
+type ValidSupervisorOptions = Filled<Omit<SupervisorOptions, 'backoff'>> & RestartLimits;
 
 const capacities = Array.from({ length: 23 }, (_, at) => 2 ** (8 + at));
 const ringBytes: Option<number> = {
@@ -124,6 +128,6 @@ export const supervisorOptions: OptionTable<ValidSupervisorOptions> = {
 };
 
 function isClock(clock: unknown): clock is Clock {
-  const { nowMs, setTimer } = (clock ?? {}) as Partial<Clock>;
+  const { nowMs, setTimer } = (clock ?? {}) as Omissible<Clock>;
   return typeof nowMs === 'function' && typeof setTimer === 'function';
 }

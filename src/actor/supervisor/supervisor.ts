@@ -285,7 +285,10 @@ export class Supervisor implements AsyncDisposable {
    */
   async crash(
     id: string,
-    { restart = true, announce = true }: { restart?: boolean; announce?: boolean } = {},
+    {
+      restart = true,
+      announce = true,
+    }: { restart?: boolean | undefined; announce?: boolean | undefined } = {},
   ): Promise<void> {
     await this.#children.crash(this.#children.get(id), { restart, announce });
   }

@@ -11,8 +11,14 @@
  *     callback   a   b       d           the callback stops here
  *     guard    |-------------|           3 stored keys, none of them set after the revision
  */
-
-import { checkOption, flag, group, integer, optionError } from '../../base/options/options.js';
+import {
+  checkOption,
+  flag,
+  group,
+  integer,
+  type Omissible,
+  optionError,
+} from '../../base/options/options.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { isOnceKey } from '../../protocol/once-keys.js';
 import { isSkipped, partWith, visiblePartsOf } from '../../protocol/reserved-keys.js';
@@ -61,7 +67,7 @@ const order = group<Order>(
  */
 export function rangeQueryOf(
   range: unknown = {},
-  options: Partial<Order> | undefined,
+  options: Omissible<Order> | undefined,
   keys: KeyOptions,
 ): RangeQuery {
   const { limit, reverse, revision, ...ends } = fieldsOfRange(range);

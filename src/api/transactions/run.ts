@@ -153,7 +153,10 @@ export class TransactionRun implements api.Transaction {
     this.writes.add(() => stringKeys(keys).map((key) => this.#deletionOf(key)));
   };
 
-  increment = (key: Key, ...args: api.Amount<Pick<api.IncrementOptions, 'ttlMs'>>): void => {
+  increment = (
+    key: Key,
+    ...args: api.IncrementArguments<Pick<api.IncrementOptions, 'ttlMs'>>
+  ): void => {
     const bytes = this.#keyOf(key);
     const write = incrementOf(bytes, args, checkOption(this.#engine.options.ttl, '', args[1]));
     this.writes.add(() => [[nameOf(key, bytes), write]]);

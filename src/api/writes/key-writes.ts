@@ -96,7 +96,7 @@ export class KeyWrites {
     return this.#write('deleteMany', operations, call, deletionOf);
   }
 
-  increment(key: Key, args: api.Amount<api.IncrementOptions>): Promise<number> {
+  increment(key: Key, args: api.IncrementArguments<api.IncrementOptions>): Promise<number> {
     const engine = this.#engine;
     const call = checkOption(engine.options.increment, '', args[1]);
     const add = incrementOf(keyBytes(key, engine), args, call);

@@ -7,7 +7,7 @@ import { type Expiry, finiteTtl } from '../call-options.js';
 import { anyKey, isOneKey, spanOf } from '../key-range.js';
 import type { KeySpan, Move, StoreOperation } from '../operation.js';
 import { amountIn } from '../option-fields.js';
-import type { Amount, StoreEntry, WriteResult } from '../store.js';
+import type { IncrementArguments, StoreEntry, WriteResult } from '../store.js';
 import { bytesOfWrite } from '../write-limits.js';
 
 /** The method that made a write. Idempotency records (`once`) store these names. */
@@ -68,7 +68,7 @@ export function setOf(key: Uint8Array, value: Uint8Array, expiry: Expiry): Store
 
 export function incrementOf(
   key: Uint8Array,
-  args: Amount<unknown>,
+  args: IncrementArguments<unknown>,
   { ttlMs }: Pick<Expiry, 'ttlMs'>,
 ): Extract<StoreOperation, { readonly kind: 'increment' }> {
   return { kind: 'increment', key, by: amountIn(args), ttlMs: finiteTtl(ttlMs) };

@@ -55,6 +55,12 @@ export type OptionTable<T> = {
   readonly [Name in keyof T]-?: OptionEntry<T, T[Name]>;
 };
 
+/** Options whose defaults have been filled in. `Required` would still allow `undefined`. */
+export type Filled<T> = { [Name in keyof T]-?: Exclude<T[Name], undefined> };
+
+/** Like `Partial`, but an option may also be `undefined`. */
+export type Omissible<T> = { [Name in keyof T]?: T[Name] | undefined };
+
 type OptionEntry<T, Value> = Option<Value> | ((above: T) => Option<Value>);
 
 /** The inclusive range and the default of a numeric option. */

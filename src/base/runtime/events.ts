@@ -42,12 +42,12 @@ export type Listener<E> = (event: E) => void;
  */
 export interface OnceOptions<E> {
   /** A signal that cancels the wait. The promise then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * A filter for the awaited event. Events for which it returns false are ignored. Default: no
    * filter, so `once` resolves to the next event of the requested kind.
    */
-  readonly when?: (event: E) => boolean;
+  readonly when?: ((event: E) => boolean) | undefined;
 }
 
 /** The subscriber's side of an event emitter. Only the owner can emit events. */

@@ -54,13 +54,13 @@ export interface TimerOptions {
    * a timer also does not count time during which the process is suspended, for example by SIGSTOP
    * or a debugger. Default: true.
    */
-  readonly keepsAlive?: boolean;
+  readonly keepsAlive?: boolean | undefined;
   /**
    * Whether the timer only drives a periodic check that guards against a lost notification. In a
    * simulation, balsa's virtual clock fires such timers less often. The real clock ignores this
    * option. Default: false.
    */
-  readonly isPoll?: boolean;
+  readonly isPoll?: boolean | undefined;
 }
 
 /**
@@ -76,7 +76,7 @@ export function wallClockMs(): number {
 
 /** The conditions that end a `sleep` early. */
 export interface SleepOptions {
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Ends the sleep when it resolves. This promise must not reject. */
   readonly until?: Promise<unknown> | undefined;
 }

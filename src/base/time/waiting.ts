@@ -11,9 +11,9 @@ import { type Clock, sleep } from './clock.js';
 /** The timeout and abort signal for a call that waits. */
 export interface WaitOptions {
   /** The timeout in ms, after which the call rejects with `RAFT_TIMEOUT`. Default: 10,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** A signal that cancels the wait. The call then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** `WaitOptions` after validation, with defaults filled in. */

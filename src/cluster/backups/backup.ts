@@ -29,12 +29,12 @@ export type { ExportedSnapshot };
 /** The timeout and abort signal of a snapshot export. */
 export interface BackupOptions {
   /** The timeout of the export, in ms. An integer > 0, default 60,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * A signal that aborts the export, which then rejects with the signal's reason. A
    * backup file that is already complete is kept.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The parts of a store that an export needs. */

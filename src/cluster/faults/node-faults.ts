@@ -8,7 +8,7 @@
  */
 
 import { RaftError } from '../../base/errors.js';
-import { checkOptions, flag, type OptionTable } from '../../base/options/options.js';
+import { checkOptions, type Filled, flag, type OptionTable } from '../../base/options/options.js';
 import { systemClock } from '../../base/time/clock.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
@@ -20,16 +20,16 @@ import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 /** The options of `cluster.crash`. */
 export interface CrashOptions {
   /** Whether the crashed nodes restart automatically. Default: true. */
-  readonly restart?: boolean;
+  readonly restart?: boolean | undefined;
   /**
    * Whether the other nodes are notified of the crash immediately. If false, they detect a dead
    * leader only through their election timeout, as on a real network. In either case, clients
    * notice the crash and the cluster emits `node-down`. Default: true.
    */
-  readonly announce?: boolean;
+  readonly announce?: boolean | undefined;
 }
 
-export const crashOptions: OptionTable<Required<CrashOptions>> = {
+export const crashOptions: OptionTable<Filled<CrashOptions>> = {
   restart: flag(true),
   announce: flag(true),
 };

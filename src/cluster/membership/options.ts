@@ -16,9 +16,9 @@ import { nodeIdLengthMax } from '../../storage/memory/layout.js';
 /** The timeout and abort signal of a membership change. */
 export interface ChangeLimit {
   /** The timeout in ms, after which the change rejects with `RAFT_TIMEOUT`. Default: 60,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** A signal that aborts the membership change, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The options of `addNode`. */
@@ -26,18 +26,18 @@ export interface AddNodeOptions extends ChangeLimit {
   /**
    * Whether the new node stays a non-voting learner until you call `promoteNode`. Default false.
    */
-  readonly learner?: boolean;
+  readonly learner?: boolean | undefined;
   /**
    * The directory of the new node, in a cluster with a `dataDir`. Default: a subdirectory of that
    * `dataDir` named after the node.
    */
-  readonly dataDir?: string;
+  readonly dataDir?: string | undefined;
 }
 
 /** The options of `replaceNode`. */
 export interface ReplaceNodeOptions extends Omit<AddNodeOptions, 'learner'> {
   /** The name of the new node. Default: `n` followed by the next number, such as `n4`. */
-  readonly name?: string;
+  readonly name?: string | undefined;
 }
 
 /**

@@ -47,7 +47,7 @@ export interface OperatorOptions {
   /** The seed of the cluster, if this process opens it. */
   readonly seed?: number | undefined;
   /** Aborts the wait for a process that holds the directory. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface Operator extends AsyncDisposable {

@@ -47,7 +47,7 @@ export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {
    * name to Keyv itself, whose namespace takes precedence over this option. Default: none, so Keyv
    * needs a namespace.
    */
-  readonly namespace?: 'default';
+  readonly namespace?: 'default' | undefined;
 }
 
 /**

@@ -61,7 +61,7 @@ export interface SessionStoreOptions extends TimeoutOptions {
    * The TTL of a session whose cookie has no expiry time, in milliseconds. It is measured from the
    * session's last request. Default: 86,400,000.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
 }
 
 /** The options of a `BalsaLevel` database. */
@@ -70,7 +70,7 @@ export interface LevelOptions extends AdapterOptions {
    * Whether to split a batch that is too large for one atomic write to the store. A split batch is
    * not atomic. Without this option, such a batch is rejected. Default: false.
    */
-  readonly splitBatches?: boolean;
+  readonly splitBatches?: boolean | undefined;
 }
 
 export const timeoutOptions: OptionTable<Required<TimeoutOptions>> = { timeoutMs: callTimeout };
@@ -107,13 +107,15 @@ export const rateLimitOptions: OptionTable<Required<AdapterOptions>> = adapterOp
   "new RateLimitStore(store, { namespace: 'login' })",
 );
 
-export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions>> = {
+export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions> & { ttlMs: number }> = {
   namespace: namespaceOption,
   ...timeoutOptions,
   ttlMs: integer({ min: 1, default: 86_400_000 }),
 };
 
-export const levelOptions: OptionTable<Required<LevelOptions>> = {
+export type CheckedLevelOptions = Required<LevelOptions> & { readonly splitBatches: boolean };
+
+export const levelOptions: OptionTable<CheckedLevelOptions> = {
   ...adapterOptions('A BalsaLevel', "new BalsaLevel(store, { namespace: 'books' })"),
   splitBatches: flag(false),
 };

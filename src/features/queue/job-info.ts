@@ -8,7 +8,7 @@
  */
 
 import { tryOrUndefined } from '../../base/errors.js';
-import { invalidValue } from '../../base/options/options.js';
+import { type Filled, invalidValue } from '../../base/options/options.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { priorityIn, timeIn } from './keys.js';
 import type { Packed } from './records.js';
@@ -48,7 +48,11 @@ export function checkCursor(state: string, after: string | undefined): void {
 export async function jobPage<T, R>(
   jobStore: JobStore,
   state: JobState | 'completed',
-  { limit, after, reverse }: Required<Pick<PageOptions, 'limit' | 'after' | 'reverse'>>,
+  {
+    limit,
+    after,
+    reverse,
+  }: Filled<Pick<PageOptions, 'limit' | 'reverse'>> & Pick<PageOptions, 'after'>,
 ): Promise<JobPage<T, R>> {
   const cursor = after?.startsWith(blockedCursor) ? after.slice(blockedCursor.length) : after;
   const read = (prefix: string): Promise<StoredJob[]> => {

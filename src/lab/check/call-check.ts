@@ -18,6 +18,7 @@ import {
   checkOptions,
   decimal,
   describe,
+  type Filled,
   type Option,
   type OptionTable,
 } from '../../base/options/options.js';
@@ -36,19 +37,19 @@ export interface CheckOptions {
    * The time limit of the linearizability check, in milliseconds. When it expires, the verdict is
    * `unknown`. Must be greater than 0. Default: 60,000.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * The maximum number of search states that the checker caches. The check gives up with the
    * verdict `unknown` when the cache is full, or when the search has used a quarter of Node.js's
    * heap limit. Must not be negative. Default: 4,000,000.
    */
-  readonly cacheMax?: number;
+  readonly cacheMax?: number | undefined;
   /** The clock that measures `timeoutMs`. Default: the system clock. */
-  readonly clock?: Pick<Clock, 'nowMs'> & Partial<Clock>;
+  readonly clock?: (Pick<Clock, 'nowMs'> & Partial<Clock>) | undefined;
 }
 
 /** The limits shared by `checkCalls` and `checkHistory`, with defaults filled in. */
-export type CheckLimits = Required<Omit<CheckOptions, 'clock'>>;
+export type CheckLimits = Filled<Omit<CheckOptions, 'clock'>>;
 
 export const checkLimitOptions: OptionTable<CheckLimits> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 60_000 }),
@@ -107,7 +108,7 @@ export function checkCalls<State, Input, Output>(
   options: CheckOptions = {},
 ): CallsResult {
   const table = { ...checkLimitOptions, clock: clockOption };
-  const { timeoutMs, cacheMax, clock } = checkOptions<Required<CheckOptions>>(table, options);
+  const { timeoutMs, cacheMax, clock } = checkOptions<Filled<CheckOptions>>(table, options);
   const list = checkOption(anyList<Call<Input, Output>>('calls'), 'calls', calls);
   for (const [number, call] of list.entries()) {
     checkCall(call ?? {}, number);

@@ -22,6 +22,7 @@ import {
   checkOption,
   checkOptions,
   integer,
+  type Omissible,
   type OptionTable,
   optional,
 } from '../../base/options/options.js';
@@ -35,14 +36,14 @@ import { checkPart, type Part, type PartResult, partsOf, problemOf } from './par
 import type { Exhausted, Verdict } from './search.js';
 
 /** Options for `checkHistory`, which limit the time, memory and threads that it may use. */
-export interface HistoryCheckOptions extends Partial<CheckLimits> {
+export interface HistoryCheckOptions extends Omissible<CheckLimits> {
   /**
    * The maximum number of worker threads that the linearizability check uses. Only keys that are
    * slow to check are moved to worker threads. An integer from 1. Default: 1.5 per CPU core.
    */
-  readonly threads?: number;
+  readonly threads?: number | undefined;
   /** Aborts the check, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {

@@ -109,7 +109,7 @@ export class Caller {
    * if there is one.
    */
   #interrupt(
-    call: { timeoutMs?: number; signal?: AbortSignal },
+    call: { timeoutMs?: number | undefined; signal?: AbortSignal | undefined },
     earlyEnd: EarlyEnd,
   ): Disposable | undefined {
     if (earlyEnd.kind !== 'abort') {

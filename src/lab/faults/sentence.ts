@@ -3,7 +3,9 @@
  * `the disk of n2 is full`. The descriptions appear on the HTML pages, in `balsa top`, and in the
  * list of faults that accompanies a history.
  */
+
 import { assertNever } from '../../base/errors.js';
+import type { Omissible } from '../../base/options/options.js';
 import { covers } from '../../network/coverage.js';
 import type { Link } from '../../network/link.js';
 import { checkLink, type LinkOptions } from '../../network/rule.js';
@@ -187,7 +189,7 @@ function placeText({ between = 'nodes' }: LinkOptions, links: readonly Link[]): 
 
 function delayText(delay: NonNullable<LinkOptions['delayMs']>): string {
   if (typeof delay === 'number') return timeText(delay);
-  const times: Partial<Record<'ms' | 'meanMs' | 'minMs' | 'maxMs', number>> = delay;
+  const times: Omissible<Record<'ms' | 'meanMs' | 'minMs' | 'maxMs', number>> = delay;
   const { ms, meanMs, minMs = 0, maxMs } = times;
   if (ms !== undefined) return timeText(ms);
   if (meanMs !== undefined) return `about ${timeText(meanMs)}`;

@@ -11,6 +11,7 @@
 
 import {
   checkOptions,
+  type Filled,
   flag,
   integer,
   invalidValue,
@@ -33,7 +34,7 @@ import { StoreView } from './store/store-view.js';
 /** Options for `dashboard`. */
 export interface DashboardOptions {
   /** The dashboard's TCP port, from 0 to 65,535. 0 picks a free port. Default: 0. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /**
    * What dashboard users are allowed to do. `read` only shows the cluster and its data. `write`
    * also allows data changes, such as retrying jobs and deleting keys. `control` also allows fault
@@ -44,17 +45,17 @@ export interface DashboardOptions {
    * Whether to start three demo clients when the dashboard is opened. They generate traffic by
    * writing temporary keys to the cluster. Requires `access: 'control'`. Default: false.
    */
-  readonly hasClients?: boolean;
+  readonly hasClients?: boolean | undefined;
   /**
    * Whether to record cluster events even while no browser has the dashboard open. A browser that
    * connects later can then replay the last five minutes. Default: false.
    */
-  readonly isAlwaysRecording?: boolean;
+  readonly isAlwaysRecording?: boolean | undefined;
 }
 
 export const portOption: Option<number> = integer({ min: 0, max: 65_535, default: 0 });
 
-export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
+export const dashboardOptions: OptionTable<Filled<DashboardOptions>> = {
   port: portOption,
   access: accessOption,
   hasClients: flag(false),
@@ -109,7 +110,7 @@ export async function dashboard(
   return await servePage(cluster, { port, access, hasClients, isAlwaysRecording });
 }
 
-export interface PageOptions extends Required<DashboardOptions> {
+export interface PageOptions extends Filled<DashboardOptions> {
   readonly handover?: ControlOptions['handover'];
   readonly isDemonstration?: ControlOptions['isDemonstration'];
   /** Whether the page opens on the data view instead of the node view. Default: false. */

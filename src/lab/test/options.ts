@@ -9,6 +9,7 @@ import {
   checkOption,
   checkOptions,
   describe,
+  type Filled,
   flag,
   integer,
   listOf,
@@ -35,12 +36,12 @@ export interface SimulateOptions {
    * The number of times to run the test, using the random seeds 1, 2, 3 and so on. From 1 to
    * 1,000,000,000. Default: 100.
    */
-  readonly seeds?: number;
+  readonly seeds?: number | undefined;
   /**
    * Runs the test with this random seed only, for example to reproduce a failure. Overrides
    * `seeds`. Default: the environment variable `BALSA_SEED`.
    */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
   /**
    * The kinds of fault to inject at random. Default: `default`, which is every kind except
    * `client-crash`. `all` includes that too. If faults are enabled and none ever reaches a store
@@ -55,18 +56,19 @@ export interface SimulateOptions {
     | 'default'
     | 'all'
     | 'none'
-    | readonly (FaultName | 'default' | 'all' | 'etcd')[];
+    | readonly (FaultName | 'default' | 'all' | 'etcd')[]
+    | undefined;
   /**
    * The kinds of fault never to inject, even if `faults` includes them. A balsa store can be backed
    * by an etcd server, so `simulate` can also imitate faults that are specific to etcd. List
    * `'etcd'` to exclude all of those faults. Default: none.
    */
-  readonly faultsExcept?: readonly (FaultName | 'etcd')[];
+  readonly faultsExcept?: readonly (FaultName | 'etcd')[] | undefined;
   /**
    * Whether simulated clients keep retrying their store calls through transient faults. This sets
    * the `retry` option of `openStore` for each store that `sim.run()` provides. Default: false.
    */
-  readonly retry?: boolean;
+  readonly retry?: boolean | undefined;
   /**
    * Whether simulated clients can always find out if a write was applied. This sets the
    * `exactlyOnce` option of `openStore` for each simulated store. With `false`, the fault
@@ -74,59 +76,59 @@ export interface SimulateOptions {
    * etcd server. Default: true, as on etcd. If `faults` names `connection-loss` itself, the default
    * is false for the stores that have no `etcd://` address.
    */
-  readonly exactlyOnce?: boolean;
+  readonly exactlyOnce?: boolean | undefined;
   /** The number of nodes in the simulated cluster. From 1 to 9. Default: 3. */
-  readonly size?: number;
+  readonly size?: number | undefined;
   /**
    * The timeout of simulated clients' store calls, in milliseconds of virtual time. A call's own
    * `timeoutMs` overrides it. An integer > 0. Default: 5,000.
    */
-  readonly requestTimeoutMs?: number;
+  readonly requestTimeoutMs?: number | undefined;
   /**
    * The encoding of values in the simulated store. A store that the test opens must not specify a
    * different codec. Default: `balsa`.
    */
-  readonly codec?: CodecName;
+  readonly codec?: CodecName | undefined;
   /**
    * The module URLs of the custom state machines to run, by name. `simulate` also checks that each
    * one is deterministic, and that its snapshots capture its whole state. State machines that the
    * code under test passes when it opens a store are added automatically. Default: none.
    */
-  readonly machines?: Readonly<Record<string, URL>>;
+  readonly machines?: Readonly<Record<string, URL>> | undefined;
   /**
    * The module URL of a single, unnamed custom state machine to run. `simulate` also checks that
    * the state machine is deterministic, and that its snapshots capture its whole state.
    * Default: none.
    */
-  readonly stateMachine?: URL;
+  readonly stateMachine?: URL | undefined;
   /**
    * Whether to rerun a failed test with fewer faults and fewer switches between clients, to find
    * those that cause the failure. Default: true.
    */
-  readonly shrink?: boolean;
+  readonly shrink?: boolean | undefined;
   /**
    * Whether to check that the test is deterministic by running it twice with the same seed. The
    * first seed is repeated. A seed that fails is also repeated, unless the `shrink` option is
    * false. Default: true, unless `seed` or `BALSA_SEED` is set.
    */
-  readonly checkRepeat?: boolean;
+  readonly checkRepeat?: boolean | undefined;
   /**
    * The maximum number of simulation steps per seed, which stops tests that never finish. A step is
    * a timer, a message or one loop iteration of a node, and a store call takes about ten. Each
    * virtual second with an unanswered call or a crashed node takes about 200. Steps during a random
    * fault are not counted. A seed that exceeds the limit fails. An integer > 0. Default: 1,000,000.
    */
-  readonly stepsMax?: number;
+  readonly stepsMax?: number | undefined;
   /**
    * The path at which to write an HTML page that replays the test run if it fails. The directory is
    * created if necessary. Default: no page.
    */
-  readonly page?: string;
+  readonly page?: string | undefined;
   /**
    * Whether to print the test's store calls, and the faults that reached each one, after the last
    * seed has passed. The result of `simulate` always has this information. Default: false.
    */
-  readonly printCoverage?: boolean;
+  readonly printCoverage?: boolean | undefined;
   /**
    * Aborts the simulation, even in the middle of a seed. `simulate` then rejects with the signal's
    * reason. If a seed had already failed, the process warning `BALSA_SEED_FAILED` names that seed.
@@ -137,9 +139,9 @@ export interface SimulateOptions {
 
 /** The validated options, with defaults filled in. */
 interface CheckedOptions
-  extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
-    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'printCoverage'>>,
-    Required<Pick<SimulateOptions, 'retry' | 'faultsExcept'>> {
+  extends Filled<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
+    Filled<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'printCoverage'>>,
+    Filled<Pick<SimulateOptions, 'retry' | 'faultsExcept'>> {
   readonly exactlyOnce: boolean | undefined;
   readonly seed: number | undefined;
   readonly checkRepeat: boolean | undefined;
@@ -160,7 +162,7 @@ export interface SimulateSettings extends CheckedOptions {
    */
   readonly faultsIfOnEtcd: readonly FaultName[];
   /** The options of the stores that `sim.run` provides. */
-  readonly storeDefaults: Required<
+  readonly storeDefaults: Filled<
     Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'requestTimeoutMs'>
   >;
 }

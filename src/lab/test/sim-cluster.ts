@@ -44,12 +44,12 @@ export interface SimCluster extends Client {
    * and so on. The node becomes a voter, or stays a non-voting learner with `{ learner: true }`. In
    * a simulation, membership changes have no timeout.
    */
-  addNode(name?: string, options?: { readonly learner?: boolean }): Promise<string>;
+  addNode(name?: string, options?: { readonly learner?: boolean | undefined }): Promise<string>;
   /**
    * Adds a node with a generated name such as `n4`, and resolves to that name. The node becomes a
    * voter, or stays a non-voting learner with `{ learner: true }`.
    */
-  addNode(options: { readonly learner?: boolean }): Promise<string>;
+  addNode(options: { readonly learner?: boolean | undefined }): Promise<string>;
   /** Promotes the learner `name` to a voter, once it has caught up with the leader's log. */
   promoteNode(name: string): Promise<void>;
   /**
@@ -61,7 +61,7 @@ export interface SimCluster extends Client {
    * Replaces the selected node with a new one, and resolves to the new node's name. `who` is a node
    * name or a role such as `'leader'`.
    */
-  replaceNode(who: Selector, options?: { readonly name?: string }): Promise<string>;
+  replaceNode(who: Selector, options?: { readonly name?: string | undefined }): Promise<string>;
   /**
    * Crashes the selected nodes, and resolves to their names. `who` is a node name, a role such as
    * `'leader'`, or a list of them. The nodes restart after 10 ms, unless `restart` is false.

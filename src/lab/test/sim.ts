@@ -111,7 +111,7 @@ export interface Sim {
  */
 export interface ClientFaultOptions {
   /** How long the fault lasts, in milliseconds of virtual time. Default: until it is released. */
-  readonly forMs?: number;
+  readonly forMs?: number | undefined;
 }
 
 /**

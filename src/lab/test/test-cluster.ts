@@ -22,7 +22,7 @@ export type Teardown = (close: () => Promise<void>) => unknown;
 /** The options of `createTestCluster`: those of `createCluster`, plus `teardown`. */
 export interface TestClusterOptions extends ClusterOptions {
   /** The start of the cluster's name. A random suffix makes the name unique. Default: `test`. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /**
    * Closes the cluster at the end of the test. Pass the `t` of ava or node:test, a Vitest test
    * context, or a function such as `t.teardown` or `onTestFinished`. Default: you close the
@@ -32,7 +32,8 @@ export interface TestClusterOptions extends ClusterOptions {
     | Teardown
     | { readonly teardown: Teardown }
     | { readonly after: Teardown }
-    | { readonly onTestFinished: Teardown };
+    | { readonly onTestFinished: Teardown }
+    | undefined;
 }
 
 /**

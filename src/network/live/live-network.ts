@@ -16,8 +16,10 @@
  * delivered, and cannot be moved to another thread, so the router then has to return to the
  * application's thread.
  */
+
 import type { ActorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
+import type { Filled } from '../../base/options/options.js';
 import { nextTick, systemClock } from '../../base/time/clock.js';
 import { isDelivered, type ReleaseOptions } from '../installed.js';
 import { type CheckedFault, Installer } from '../installer.js';
@@ -96,7 +98,7 @@ export class LiveNetwork extends Installer {
     return id;
   }
 
-  remove(id: number, options: Required<ReleaseOptions>): void {
+  remove(id: number, options: Filled<ReleaseOptions>): void {
     this.#host.call('remove', id, options);
     this.#faults.delete(id);
     this.#options.onChange();

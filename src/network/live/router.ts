@@ -10,10 +10,12 @@
  * none of its frames are waiting. The sender then keeps using the detour until every frame that it
  * sent there has settled (been delivered or dropped), which preserves the order of the link.
  */
+
 import { envelopeBytes, markDuplicate, sentMsOf } from '../../actor/mailbox/envelope.js';
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { Frame, Mailbox } from '../../actor/mailbox/mailbox.js';
 import type { ActorId, Space } from '../../actor/space.js';
+import type { Filled } from '../../base/options/options.js';
 import type { ReleaseOptions } from '../installed.js';
 import type { CheckedFault } from '../installer.js';
 import type { Arrival, Link, NetworkFrame, TrafficCounters } from '../link.js';
@@ -145,7 +147,7 @@ export class Router {
     return this.#network.add(fault);
   }
 
-  remove(id: number, options: Required<ReleaseOptions>): void {
+  remove(id: number, options: Filled<ReleaseOptions>): void {
     this.#network.remove(id, options);
   }
 

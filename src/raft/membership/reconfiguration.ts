@@ -45,8 +45,14 @@ export interface ChangeOptions {
 export function proposeChange(
   state: RaftState,
   changes: readonly MemberChange[],
-  { expectedIndex }: ChangeOptions,
+  options: ChangeOptions,
 ): ProposeChangeResult {
+  const { expectedIndex } = options;
+  if (expectedIndex === undefined && 'expectedIndex' in options) {
+    throw new TypeError(
+      "'expectedIndex' is undefined. For an unconditional change, omit the option.",
+    );
+  }
   const { leadership, leaderId, membership } = state;
   if (leadership === undefined) {
     const rejection = { accepted: false, reason: 'not-leader' } as const;

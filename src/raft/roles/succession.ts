@@ -11,7 +11,7 @@ import { becomeFollower } from './transition.js';
 export function handleLeaderEnded(
   state: RaftState,
   term: number,
-  options: { readonly campaigns?: boolean; readonly committed?: number },
+  options: { readonly campaigns?: boolean | undefined; readonly committed?: number | undefined },
 ): void {
   const { campaigns = false, committed = 0 } = options;
   state.committedElsewhere = Math.max(state.committedElsewhere, committed);

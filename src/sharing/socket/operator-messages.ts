@@ -171,7 +171,10 @@ export interface OperatorConnection {
   call(
     method: string,
     args?: unknown[],
-    options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal },
+    options?: {
+      readonly timeoutMs?: number | undefined;
+      readonly signal?: AbortSignal | undefined;
+    },
   ): Promise<unknown>;
 }
 
@@ -194,7 +197,7 @@ const reportMsMax = 5_000;
 export function changeMembers(
   line: OperatorConnection,
   order: ChangeOrder,
-  limit: { readonly timeoutMs: number; readonly signal?: AbortSignal },
+  limit: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
 ): Promise<ChangeOutcome> {
   const { timeoutMs } = limit;
   const wait = { ...limit, timeoutMs: timeoutMs + reportMsMax };

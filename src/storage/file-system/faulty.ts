@@ -18,36 +18,36 @@ export interface DiskFaults {
    * nodes in one call, the first node uses this seed, the second uses this seed plus 1, and so on.
    * Default: the cluster's seed.
    */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
   /**
    * The probability that a read, write or sync fails with `EIO`. A failed write may have been
    * partly applied.
    */
-  readonly errorChance?: number;
+  readonly errorChance?: number | undefined;
   /**
    * The probability that a write finds the disk full and fails with `ENOSPC`. Every later write
    * then fails too, even one that does not grow its file.
    */
-  readonly fullChance?: number;
+  readonly fullChance?: number | undefined;
   /**
    * The simulated free space on the disk, in bytes, at the time the fault is injected. A write that
    * grows a file uses up this space, or throws `ENOSPC` if too little is left. Removing a file
    * returns its space. Default: that of the real disk.
    */
-  readonly freeBytes?: number;
+  readonly freeBytes?: number | undefined;
   /** The probability that a write succeeds but silently has one bit flipped. */
-  readonly flipChance?: number;
+  readonly flipChance?: number | undefined;
   /** The probability that a write silently lands at the wrong offset in its file. */
-  readonly misdirectChance?: number;
+  readonly misdirectChance?: number | undefined;
   /**
    * The maximum number of writes that are silently corrupted. This limit covers both flipped bits
    * (`flipChance`) and writes to the wrong offset (`misdirectChance`). Default: no limit.
    */
-  readonly silentMax?: number;
+  readonly silentMax?: number | undefined;
   /** The probability that a write or sync stalls for `stallMs`. */
-  readonly stallChance?: number;
+  readonly stallChance?: number | undefined;
   /** How long a disk stall lasts, in ms, up to a day. Set it together with `stallChance`. */
-  readonly stallMs?: number;
+  readonly stallMs?: number | undefined;
 }
 
 /** The sector size. A misdirected write lands on a multiple of it. */

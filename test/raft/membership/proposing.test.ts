@@ -48,6 +48,7 @@ test('a membership change that expects an older configuration is rejected', (t) 
   t.like(n1.change([remove('n4')], { expectedIndex: 0 }), { reason: 'stale-configuration' });
   t.like(n1.change([remove('n9')]), { reason: 'unknown-node', id: 'n9' });
   t.is(n1.raft.lastLogIndex, index);
+  t.throws(() => n1.change([remove('n4')], { expectedIndex: undefined }), { name: 'TypeError' });
   t.true(n1.change([remove('n4')], { expectedIndex: index }).accepted);
 });
 

@@ -18,7 +18,7 @@ import { checkOptions, copyOptions } from '../../../base/options/options.js';
 import { AdapterCalls } from '../adapter-calls.js';
 import { checkFramework, unsupportedVersionError } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
-import { type LevelOptions, levelOptions } from '../options.js';
+import { type CheckedLevelOptions, type LevelOptions, levelOptions } from '../options.js';
 import { storeWrites, writeAtomically, writeInParts } from './batch.js';
 import { guardClear } from './clear-guard.js';
 import { LevelIterator, type LevelScan } from './iterator.js';
@@ -66,7 +66,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   V
 > {
   readonly #opening: Promise<OpenedStore>;
-  readonly #options: Required<LevelOptions>;
+  readonly #options: CheckedLevelOptions;
   readonly #limit: AdapterCalls;
   /** Set by `_open`. abstract-level calls no other method before that. */
   #space!: LevelSpace;

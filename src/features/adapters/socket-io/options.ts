@@ -2,6 +2,7 @@
 import type { RaftError } from '../../../base/errors.js';
 import {
   callback,
+  type Filled,
   integer,
   type Option,
   type OptionTable,
@@ -21,19 +22,19 @@ export interface SocketIoOptions {
    * closing also waits at most this long for the store. socket.io's `timeout()` method overrides
    * this option for a single `fetchSockets()` call or broadcast. Default: 5,000.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * The maximum total size of the messages waiting to go to other socket.io servers, in bytes. The
    * servers exchange messages through the store, so each message waits until it is written there. A
    * message that would exceed the limit reaches only this server's own clients. Default: 128 MiB.
    */
-  readonly waitingBytesMax?: number;
+  readonly waitingBytesMax?: number | undefined;
   /**
    * The maximum total size of the sent messages that a server keeps in the store, in bytes. The
    * socket.io servers exchange messages through the store, so a server that falls behind can catch
    * up by reading the kept messages. Fewer are kept if the store is low on space. Default: 8 MiB.
    */
-  readonly keptBytesMax?: number;
+  readonly keptBytesMax?: number | undefined;
   /**
    * A callback for the adapter's background errors, such as dropped messages. Without it, they are
    * emitted as process warnings. Each kind of error is reported at most once every 10 seconds.
@@ -41,7 +42,8 @@ export interface SocketIoOptions {
   readonly onError?: ((error: RaftError) => void) | undefined;
 }
 
-export type CheckedOptions = Required<SocketIoOptions>;
+export type CheckedOptions = Filled<Omit<SocketIoOptions, 'onError'>> &
+  Required<Pick<SocketIoOptions, 'onError'>>;
 
 export const socketIoOptions: OptionTable<CheckedOptions> = {
   namespace: namespaceOption,

@@ -2,6 +2,7 @@
 import type { BasicStore } from '../../../api/store.js';
 import {
   decimal,
+  type Filled,
   type Option,
   type OptionTable,
   optional,
@@ -14,25 +15,25 @@ import { type AdapterOptions, adapterOptions, type BoundOptions } from '../optio
 /** The options of the unstorage driver. `namespace` and either `store` or `dataDir` are required. */
 export interface UnstorageOptions extends AdapterOptions, BoundOptions {
   /** The balsa store to keep the items in, or a promise of one. The driver never closes it. */
-  readonly store?: BasicStore | PromiseLike<BasicStore>;
+  readonly store?: BasicStore | PromiseLike<BasicStore> | undefined;
   /**
    * The data directory of a store for the driver to open, as an alternative to `store`. Several
    * processes can share the directory. The driver opens the store on first use, and `dispose`
    * closes it. With `':memory:'`, the driver opens its own in-memory store.
    */
-  readonly dataDir?: string;
+  readonly dataDir?: string | undefined;
   /**
    * Extra `openStore` options for the store that the driver opens in `dataDir`. Examples are `size`
    * and `retry`. Allowed only together with the `dataDir` option.
    */
-  readonly storeOptions?: Omit<OpenOptions, 'dataDir'>;
+  readonly storeOptions?: Omit<OpenOptions, 'dataDir'> | undefined;
   /** The TTL in seconds for items that are written without a TTL. 0 means no expiry. Default: 0. */
-  readonly ttl?: number;
+  readonly ttl?: number | undefined;
   /** The driver's module name, which Nitro passes along with the options. The value is ignored. */
-  readonly driver?: string;
+  readonly driver?: string | undefined;
 }
 
-export type CheckedOptions = Required<Pick<UnstorageOptions, 'namespace' | 'ttl'>> &
+export type CheckedOptions = Filled<Pick<UnstorageOptions, 'namespace' | 'ttl'>> &
   PlacementOptions & {
     readonly [Name in 'store' | 'dataDir' | 'storeOptions' | 'driver']:
       | UnstorageOptions[Name]

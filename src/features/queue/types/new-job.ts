@@ -8,21 +8,21 @@ export interface JobOptions {
    * The job's priority, an integer that may be negative. Among the jobs that are due, those with a
    * higher priority start first. Default: 0.
    */
-  readonly priority?: number;
+  readonly priority?: number | undefined;
   /** The maximum number of attempts, after which the job fails permanently. Default: 3. */
-  readonly attemptsMax?: number;
+  readonly attemptsMax?: number | undefined;
   /**
    * The delay before a failed job's first retry, in milliseconds. The delay doubles with each
    * further retry, up to one day. Up to 50% of random jitter is added, so that jobs that failed
    * together are not all retried together. The worker runs other jobs during the delay.
    * Default: 1,000.
    */
-  readonly backoffMs?: number;
+  readonly backoffMs?: number | undefined;
   /**
    * The timeout for each attempt at the job, in milliseconds. An attempt that runs longer fails
    * with `RAFT_TIMEOUT`. Default: no timeout.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * How long to keep the job and its result after it completes, in milliseconds. The completed job
    * is stored with a TTL, so it expires on time even if no worker is running. Without this option,
@@ -48,7 +48,7 @@ export interface AddManyOptions extends JobOptions, AddCallOptions {
    * How long to wait before the job can start, as an integer number of milliseconds. To run a job
    * at a given date, pass `Math.max(0, date - Date.now())`. Default: 0.
    */
-  readonly delayMs?: number;
+  readonly delayMs?: number | undefined;
 }
 
 /** The options of `queue.add`. */
@@ -64,7 +64,7 @@ export interface AddOptions extends AddManyOptions {
    * debouncing. If that job is running, the new job runs after it. With this option, `added` in the
    * result is always true. Requires `id`. Default: false.
    */
-  readonly replace?: boolean;
+  readonly replace?: boolean | undefined;
 }
 
 /** The result of `queue.add`: the job's id, and whether the job was added. */

@@ -6,16 +6,16 @@ import type { JobOptions } from './new-job.js';
 /** The options of `queue.schedule`, including the options of the jobs that the schedule adds. */
 export interface ScheduleOptions<T = Value> extends JobOptions, AddCallOptions {
   /** The IANA time zone of the cron pattern, such as `Europe/Berlin`. Default: `UTC`. */
-  readonly timeZone?: string;
+  readonly timeZone?: string | undefined;
   /**
    * The data of each job that the schedule adds. Without this option, `job.data` is `undefined`.
    */
-  readonly data?: T;
+  readonly data?: T | undefined;
   /**
    * Whether to add a job while the schedule's previous job is still waiting or running. `allow`
    * adds the job anyway, and `skip` omits it. Default: `allow`.
    */
-  readonly overlap?: 'allow' | 'skip';
+  readonly overlap?: 'allow' | 'skip' | undefined;
 }
 
 /** A stored cron schedule, as returned by `queue.schedules`. */

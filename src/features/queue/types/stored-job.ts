@@ -86,13 +86,13 @@ export interface JobInfo<T = Value, R = unknown> {
 /** The pagination options of `queue.jobs`. */
 export interface PageOptions extends QueueCallOptions {
   /** The maximum number of jobs per page. An integer from 1 to 1,000. Default: 100. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** The cursor to continue from, which is the `next` field of the previous page. */
   readonly after?: string | undefined;
   /**
    * Lists the jobs in reverse order, for example to get the newest failure first. Default: false.
    */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
 }
 
 /** One page of jobs, as returned by `queue.jobs`. */

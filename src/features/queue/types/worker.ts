@@ -9,7 +9,7 @@ export interface WorkOptions {
    * The maximum number of jobs that the worker runs concurrently. An integer from 1 to 10,000.
    * Default: 1.
    */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /**
    * How long a dead or disconnected worker keeps its running jobs, in milliseconds. This is the TTL
    * of the lease that the worker holds in the store. When it expires, other workers take over the
@@ -22,7 +22,7 @@ export interface WorkOptions {
    * On etcd, the worker has to renew the lease, which it cannot do while its event loop is blocked.
    * Choose a TTL above the longest time for which a handler blocks the event loop.
    */
-  readonly leaseTtlMs?: number;
+  readonly leaseTtlMs?: number | undefined;
 }
 
 /** The options of `Worker.close`. */
@@ -31,12 +31,12 @@ export interface CloseOptions {
    * A signal that makes `close` stop waiting for running jobs. Those jobs are then aborted, and
    * their attempts count as failed.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * How long `close` waits for running jobs, in milliseconds. After that they are aborted, and
    * their attempts count as failed. Default: no timeout.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** The events of a worker, with the arguments that their listeners receive. */
