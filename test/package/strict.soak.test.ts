@@ -23,6 +23,13 @@ const typed = `
   // @ts-expect-error
   await store.deleteMany([{ prefix: '' }]);
   await store.transaction(async (tx) => tx.set('bob', (await tx.get('ann')) ?? { name: '' }), { once: { key: 'b', fingerprint: null } });
+  // @ts-expect-error
+  await store.transaction(() => 1, { once: 'b' });
+  // @ts-expect-error
+  await store.increment('n', count);
+  // @ts-expect-error
+  await store.cas('ann', undefined, undefined);
+  await store.cas('ann', undefined, (await import('balsa')).deletion);
   const held: number = await store.withLock('l', async (locked, signal) => {
     // @ts-expect-error
     await locked.set('ann', signal.aborted);
