@@ -33,7 +33,6 @@ export type {
   DeleteResult,
   ExpiryOptions,
   IdempotencyKey,
-  IncrementArguments,
   IncrementOptions,
   Key,
   KeyRange,

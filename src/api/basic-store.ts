@@ -183,8 +183,10 @@ export interface Atomic<V = Value> {
   set(key: Key, value: V, options?: ExpiryOptions): this;
   /** Adds an operation to the atomic write that deletes `key`. */
   delete(key: Key): this;
-  /** Adds an operation to the atomic write that increments a numeric key by `by` (default 1). */
-  increment(key: Key, ...args: IncrementArguments<Pick<IncrementOptions, 'ttlMs'>>): this;
+  /** Adds 1 to the number at a key. */
+  increment(key: Key): this;
+  /** Adds an operation to the atomic write that increments a numeric key by `by`. */
+  increment(key: Key, by: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
   /**
    * Commits the atomic write: applies all of its operations in one revision, or none of them.
    *
@@ -332,12 +334,14 @@ export interface BasicStore<V = Value> extends AsyncDisposable {
    */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
+  /** Adds 1 to the number at a key. */
+  increment(key: Key): Promise<number>;
   /**
-   * Adds `by` (default 1) to the number at a key, and resolves to the new number. A missing key
+   * Adds `by` to the number at a key, and resolves to the new number. A missing key
    * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value, or if the
    * sum is too large to be exact.
    */
-  increment(key: Key, ...args: IncrementArguments<IncrementOptions>): Promise<number>;
+  increment(key: Key, by: number, options?: IncrementOptions): Promise<number>;
 
   /**
    * Compare-and-swap: sets a key only if it has the `expected` value. Pass `undefined` as

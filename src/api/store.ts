@@ -27,7 +27,6 @@ import type {
   CommitOptions,
   DeleteResult,
   ExpiryOptions,
-  IncrementArguments,
   IncrementOptions,
   Key,
   KeyRange,
@@ -170,8 +169,10 @@ export interface Transaction<V = Value> extends BasicTransaction<V> {
    */
   count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number>;
 
+  /** Adds 1 to the number at a key. */
+  increment(key: Key): void;
   /**
-   * Adds `by` (default 1) to the number at a key when the transaction commits. The key is not read,
+   * Adds `by` to the number at a key when the transaction commits. The key is not read,
    * so the increment causes no conflict. `ttlMs` applies only if the key is created. If the key
    * holds anything other than a number, or the sum is too large to be exact, the transaction
    * rejects with `RAFT_NOT_A_NUMBER`.
@@ -179,7 +180,7 @@ export interface Transaction<V = Value> extends BasicTransaction<V> {
    * The method does not return the new number. A later read of the key in the same transaction sees
    * the sum, but that read can conflict with other writes like any other.
    */
-  increment(key: Key, ...args: IncrementArguments<Pick<IncrementOptions, 'ttlMs'>>): void;
+  increment(key: Key, by: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
 
   /** Returns the backend, codec and limits of the store that runs the transaction. */
   info?(): StoreInfo;
@@ -214,11 +215,10 @@ export interface StoreOrTransaction<V = Value>
   delete(target: Key | KeyRange): WriteCompletion;
   /** Deletes several keys atomically. */
   deleteMany(keys: Iterable<string>): WriteCompletion;
-  /** Adds `by` (default 1) to the number at a key. */
-  increment(
-    key: Key,
-    ...args: IncrementArguments<Pick<IncrementOptions, 'ttlMs'>>
-  ): WriteCompletion;
+  /** Adds 1 to the number at a key. */
+  increment(key: Key): WriteCompletion;
+  /** Adds `by` to the number at a key. */
+  increment(key: Key, by: number, options?: Pick<IncrementOptions, 'ttlMs'>): WriteCompletion;
 }
 
 // TypeScript compares a method type inside an intersection bivariantly, even when it is used as a

@@ -206,7 +206,7 @@ test.serial('an undefined group, work limit, cache TTL or tag list is rejected',
   for (const name of ['activeMax', 'startsMax']) {
     await rejectsMissing(t, name, (limits) => queue.setLimits(limits));
   }
-  await rejectsMissing(t, 'ttlMs', (options) => openCache(store, 'd', { bytesMax, ...options }));
+  t.throws(() => openCache(store, 'd', { bytesMax, ttlMs: undefined }), { code });
   for (const name of ['ttlMs', 'tags']) {
     await rejectsMissing(t, name, (options) => cache.set('a', 1, options));
     await rejectsMissing(t, name, (options) => cache.getOrLoad('a', () => 1, options));

@@ -50,7 +50,7 @@ test('every option that a signature declares in place accepts undefined @slow', 
 
   const fields = types.flatMap((type) => type.split(';')).filter((field) => field.includes('?:'));
   t.deepEqual(
-    fields.filter((field) => !/\| undefined|: unknown/.test(field)),
+    fields.filter((field) => !/\| `?undefined|: unknown/.test(field)),
     [],
   );
 });
@@ -198,7 +198,7 @@ const limits = limitsOf({
 });
 
 function rowOf(name: string, doc: string): ReturnType<typeof optionRow> {
-  const option = { name, doc, source: '', isOptional: true, type: ['number'], fields: [] };
+  const option = { name, doc, source: '', isOptional: true, type: ['number | undefined'], fields: [] };
   return optionRow(option, limits.get(name));
 }
 

@@ -8,7 +8,7 @@
 
 import { describe, nameAdvice } from '../../base/options/options.js';
 import { printable } from '../../base/runtime/printable.js';
-import { overwrite } from '../values/overwrite.js';
+import { overwrite } from './store/overwrite.js';
 import {
   type Arguments,
   amountIn,

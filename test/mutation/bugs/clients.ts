@@ -211,7 +211,7 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'state-machine/entry-applier.js',
-        find: 'if (session && count > 0)',
+        find: 'if (session && usesSerial)',
         replace: 'if (session && entry.onResponse)',
       },
     ],

@@ -139,8 +139,8 @@ export const outcomes: readonly Mutant[] = [
     edits: [
       {
         file: 'state-machine/entry-applier.js',
-        find: 'if (session && count > 0)',
-        replace: 'if (session && count > 0 && batch.op !== op.claim)',
+        find: 'if (session && usesSerial)',
+        replace: 'if (session && usesSerial && batch.op !== op.claim)',
       },
     ],
   },

@@ -9,7 +9,7 @@ import type { CodecName } from '../../../api/codec.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
 import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { overwrite } from '../../../lab/values/overwrite.js';
+import { overwrite } from '../../../lab/live/store/overwrite.js';
 import { codecOfBytes } from '../../../lab/values/value-json.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
