@@ -5,9 +5,12 @@
  * of the namespace. A write uses the current layout and atomically deletes the entry from the
  * earlier ones, which migrates it. A key that cannot be stored verbatim is replaced by its hash,
  * and the original is kept in the value.
+ *
+ * The earlier layouts are usually empty. If `EarlierKeys` can show that for the key, a call takes a
+ * single `get` or `set`.
  */
 import type { CodecName } from '../../api/codec.js';
-import type { Value } from '../../api/store.js';
+import type { BasicStore, Store, Value } from '../../api/store.js';
 import { applyToJson } from '../shared/to-json.js';
 import type { CacheNames, PlainEntries } from './entries/entries.js';
 import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.js';
@@ -30,12 +33,52 @@ interface NamedValue {
   readonly value: unknown;
 }
 
+/** After a failed `peek`, this many calls skip it, because creating its error is expensive. */
+const callsWithoutPeek = 256;
+
+/**
+ * Looks for a key's earlier layouts with `peek`, which reads shared memory linearizably. The answer
+ * is never remembered, so an entry that Keyv 5 writes in another process is still found. One that
+ * it writes just after the lookup is concurrent with the call, and counts as the later write.
+ */
+export class EarlierKeys {
+  readonly #store: Partial<Pick<Store, 'peek'>>;
+  #callsToSkip = 0;
+
+  constructor(store: BasicStore) {
+    this.#store = store as Store;
+  }
+
+  /** Returns true if no earlier layout has the key, and false if one does or `peek` cannot tell. */
+  areAbsent({ earlier }: KeyLayouts, key: string): boolean {
+    if (earlier.length === 0) return true;
+    if (this.#store.peek === undefined) return false;
+    if (this.#callsToSkip > 0) {
+      this.#callsToSkip -= 1;
+      return false;
+    }
+    try {
+      for (const layout of earlier) {
+        if (this.#store.peek(storeKeyOf(layout, key)) !== undefined) return false;
+      }
+      return true;
+    } catch {
+      // The keys are on etcd or in another process, or there is no leader. If something else is
+      // wrong, the ordinary call reports it.
+      this.#callsToSkip = callsWithoutPeek;
+      return false;
+    }
+  }
+}
+
 export class KeyvEntries implements PlainEntries<unknown> {
   readonly opened: OpenedStore;
   readonly #layouts: KeyLayouts;
+  readonly #earlierKeys: EarlierKeys;
 
-  constructor(opened: OpenedStore, layouts: KeyLayouts) {
+  constructor(opened: OpenedStore, layouts: KeyLayouts, earlierKeys: EarlierKeys) {
     this.opened = opened;
+    this.#earlierKeys = earlierKeys;
     this.#layouts = layouts;
   }
 
@@ -45,6 +88,12 @@ export class KeyvEntries implements PlainEntries<unknown> {
 
   async read(keys: readonly string[]): Promise<unknown[]> {
     const { store, codec } = this.opened;
+    const [only] = keys;
+    const layouts = keys.length === 1 && layoutsOfKey(this.#layouts, only as string);
+    if (layouts && this.#earlierKeys.areAbsent(layouts, only as string)) {
+      const key = storeKeyOf(layouts.current, only as string);
+      return [unpack(layouts.current, { key, value: await store.get(key) }, codec)?.value];
+    }
     const lists = this.#storeKeysOf(keys);
     const storeKeys = lists.flat().map(({ key }) => key);
     const values = (await readMany(store, storeKeys)).values();
@@ -58,14 +107,15 @@ export class KeyvEntries implements PlainEntries<unknown> {
 
   async write(key: string, value: unknown, ttlMs: number): Promise<boolean> {
     const { store, codec, valueBytesMax } = this.opened;
-    const { current, earlier } = layoutsOfKey(this.#layouts, key);
+    const layouts = layoutsOfKey(this.#layouts, key);
+    const { current, earlier } = layouts;
     const storeKey = storeKeyOf(current, key);
     // With serialization off, Keyv passes on the application's objects.
     const data = typeof value === 'object' ? applyToJson(value, valueBytesMax ?? Infinity) : value;
     const json = isHashed(storeKey.slice(current.prefix.length)) ? { key, value: data } : data;
     const stored = jsonToValue(json, codec, valueBytesMax);
     const expiry = ttlMs === Infinity ? undefined : expiryAfter(ttlMs);
-    if (earlier.length === 0) await store.set(storeKey, stored, expiry);
+    if (this.#earlierKeys.areAbsent(layouts, key)) await store.set(storeKey, stored, expiry);
     else {
       const move = store.atomic().set(storeKey, stored, expiry);
       for (const layout of earlier) move.delete(storeKeyOf(layout, key));

@@ -93,5 +93,5 @@ export function sharedAdapterError(): RaftError {
 
 /** Returns the store key for a Keyv key in the given layout. */
 export function storeKeyOf({ prefix, keyPrefix }: KeyLayout, key: string): string {
-  return prefix + storableKey(keyPrefix + key);
+  return prefix + storableKey(key, keyPrefix);
 }

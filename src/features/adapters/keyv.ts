@@ -9,7 +9,7 @@
  * why some getters have side effects.
  */
 import { EventEmitter } from 'node:events';
-import { unboundedCall } from '../../api/bounds/bounded-call.js';
+import { type Call, unboundedCall } from '../../api/bounds/bounded-call.js';
 import type { BasicStore } from '../../api/store.js';
 import {
   anyList,
@@ -26,7 +26,7 @@ import { AdapterCalls } from './adapter-calls.js';
 import type { Entries } from './entries/entries.js';
 import { Placement, type PlacementOptions, placementOptions } from './entries/placement.js';
 import { checkFramework } from './framework-version.js';
-import { KeyvEntries } from './keyv-entries.js';
+import { EarlierKeys, KeyvEntries } from './keyv-entries.js';
 import {
   type KeyLayouts,
   layoutsOfKey,
@@ -85,6 +85,11 @@ export type KeyvMethod =
   | ('get' | 'getMany' | 'has' | 'hasMany' | 'set' | 'setMany')
   | ('delete' | 'deleteMany' | 'clear' | 'iterator' | 'disconnect');
 
+interface Opened {
+  readonly placement: Placement;
+  readonly earlierKeys: EarlierKeys;
+}
+
 const method = { exists: true, methodType: 'async' } as const;
 
 const capabilities: KeyvCapabilities = {
@@ -137,7 +142,12 @@ export class KeyvStore extends EventEmitter {
    * of such a database.
    */
   declare readonly opts: object;
-  readonly #opening: Promise<Placement>;
+  readonly #opening: Promise<Opened>;
+  /** The result of `#opening`, once no call is waiting for it, so that none can be overtaken. */
+  #opened: Opened | undefined;
+  #callsWaiting = 0;
+  /** The entries of all calls without a timeout, until the namespace changes. */
+  #unbounded: { readonly layouts: KeyLayouts; readonly entries: Entries<unknown> } | undefined;
   readonly #limit: AdapterCalls;
   /** Whether the application has chosen the entries of a Keyv without a namespace. */
   readonly #usesDefault: boolean;
@@ -162,9 +172,10 @@ export class KeyvStore extends EventEmitter {
     const { usesDefault, ...checked } = optionsIn(options);
     this.#usesDefault = usesDefault;
     this.#limit = new AdapterCalls(checked.timeoutMs);
-    this.#opening = whenOpen(store, 'keyv', 'keyv6').then(
-      (opened) => new Placement(opened, checked),
-    );
+    this.#opening = whenOpen(store, 'keyv', 'keyv6').then((opened) => ({
+      placement: new Placement(opened, checked),
+      earlierKeys: new EarlierKeys(opened.store),
+    }));
     // Avoid an unhandled rejection. If the store fails to open, each call rejects with the error.
     this.#opening.catch(() => undefined);
     const opts = { dialect: 'sqlite' };
@@ -258,8 +269,9 @@ export class KeyvStore extends EventEmitter {
 
   /** Reads a key. Resolves to `undefined` if it does not exist. */
   async get<T>(key: string): Promise<KeyvData<T> | undefined> {
-    const [value] = await this.getMany<T>([key]);
-    return value as KeyvData<T> | undefined;
+    layoutsOfKey(this.#layouts, key);
+    const values = await this.#withEntries((entries) => entries.read([key]));
+    return values[0] as KeyvData<T> | undefined;
   }
 
   /**
@@ -356,9 +368,9 @@ export class KeyvStore extends EventEmitter {
   async *#entries<T>(): AsyncGenerator<[string, Awaited<T>], void> {
     this.#checkNamed(this.#namespace);
     const layouts = this.#layouts;
-    const placement = await this.#opening;
+    const { placement, earlierKeys } = await this.#opening;
     const store = this.#limit.forScans(placement.opened.store);
-    const plain = new KeyvEntries({ ...placement.opened, store }, layouts);
+    const plain = new KeyvEntries({ ...placement.opened, store }, layouts, earlierKeys);
     for await (const [key, value] of placement.entries(plain, unboundedCall).list('')) {
       yield [key, value as Awaited<T>];
     }
@@ -383,11 +395,28 @@ export class KeyvStore extends EventEmitter {
   #withEntries<T>(work: (entries: Entries<unknown>) => Promise<T>): Promise<T> {
     this.#checkNamed(this.#namespace);
     const layouts = this.#layouts;
-    return this.#limit.run(async (call) => {
-      const placement = await this.#opening;
-      const plain = new KeyvEntries(bindToCall(call, placement.opened), layouts);
-      return await work(placement.entries(plain, call));
+    return this.#limit.run((call) => {
+      if (this.#opened) return work(this.#entriesFor(this.#opened, layouts, call));
+      this.#callsWaiting += 1;
+      return this.#opening.then((opened) => {
+        this.#callsWaiting -= 1;
+        if (this.#callsWaiting === 0) this.#opened = opened;
+        return work(this.#entriesFor(opened, layouts, call));
+      });
     });
+  }
+
+  #entriesFor(
+    { placement, earlierKeys }: Opened,
+    layouts: KeyLayouts,
+    call: Call,
+  ): Entries<unknown> {
+    const isUnbounded = call === unboundedCall;
+    if (isUnbounded && this.#unbounded?.layouts === layouts) return this.#unbounded.entries;
+    const plain = new KeyvEntries(bindToCall(call, placement.opened), layouts, earlierKeys);
+    const entries = placement.entries(plain, call);
+    if (isUnbounded) this.#unbounded = { layouts, entries };
+    return entries;
   }
 }
 
@@ -395,12 +424,11 @@ export class KeyvStore extends EventEmitter {
  * Stores an entry, or deletes it if it has already expired. Resolves to false if the value is too
  * large for the cache.
  */
-async function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boolean> {
+function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boolean> {
   const { key, value, ttl, expires } = write;
   const ttlMs = ttl ?? (expires == null ? 0 : expires - wallClockMs() || -1);
-  if (ttlMs >= 0) return await entries.write(key, value, ttlMs || Infinity);
-  await entries.remove([key]);
-  return true;
+  if (ttlMs >= 0) return entries.write(key, value, ttlMs || Infinity);
+  return entries.remove([key]).then(() => true);
 }
 
 /**
@@ -431,13 +459,16 @@ function optionsIn(options: unknown): PlacementOptions & { readonly usesDefault:
 function checkWrite(write: KeyvWrite): KeyvWrite {
   const { key, value, ttl, expires } = Object(write) as KeyvWrite;
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
-  for (const [name, ms] of Object.entries({ ttl, expires: ttl == null ? expires : 0 })) {
-    if (typeof (ms ?? 0) !== 'number' || Number.isNaN(ms)) {
-      throw invalidValue(name, ms, 'a number of milliseconds');
-    }
-  }
+  checkMs('ttl', ttl);
+  if (ttl == null) checkMs('expires', expires);
   if (value === undefined) throw invalidValue('value', value, 'the value to store in Keyv');
   return { key, value, ttl, expires };
+}
+
+function checkMs(name: string, ms: unknown): void {
+  if (typeof (ms ?? 0) !== 'number' || Number.isNaN(ms)) {
+    throw invalidValue(name, ms, 'a number of milliseconds');
+  }
 }
 
 /** Validates and copies a list of keys. Throws for a key whose namespace cannot be determined. */

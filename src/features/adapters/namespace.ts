@@ -62,8 +62,6 @@ const groupBytesMax = 2 ** 22;
  */
 const jsonBytesPerByteMax = 6;
 
-const loneSurrogate = /\p{Surrogate}/u;
-
 export const namespaceOption: Option<string> = protective(
   { ...shortText(namespaceBytesMax, 'a namespace'), default: 'default' },
   "Pass the name that keeps this adapter's data apart from that of others, or omit the option.",
@@ -77,11 +75,18 @@ export function prefixOf(adapter: ReservedName, namespace: string): string {
  * Converts a framework's key into one that the store accepts. Frameworks allow any string, and a
  * visitor to the site may choose it. A key that is too long or not well-formed becomes `#` followed
  * by its hash. So does a key that starts with `#`, which could otherwise collide with a hash.
+ *
+ * `start` is well-formed text to put before the key. The two are checked separately, because
+ * scanning a concatenated string copies it.
  */
-export function storableKey(key: string): string {
+export function storableKey(key: string, start = ''): string {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
-  if (fits(key, plainKeyBytesMax) && !isHashed(key)) return key;
-  return hashedKey(key);
+  // A UTF-16 code unit takes at most three bytes.
+  const isShort =
+    3 * (start.length + key.length) <= plainKeyBytesMax ||
+    Buffer.byteLength(start + key) <= plainKeyBytesMax;
+  const isPlain = isShort && key.isWellFormed() && !isHashed(start || key);
+  return isPlain ? start + key : hashedKey(start + key);
 }
 
 export function hashedKey(key: string): string {
@@ -218,8 +223,4 @@ function checkStore(store: unknown): void {
 
 function hasMethod(value: unknown, name: string): boolean {
   return typeof Object(value)[name] === 'function';
-}
-
-function fits(text: string, bytesMax: number): boolean {
-  return Buffer.byteLength(text) <= bytesMax && !loneSurrogate.test(text);
 }

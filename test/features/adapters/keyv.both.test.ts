@@ -1,7 +1,9 @@
 /** Tests `KeyvStore`, the adapter for Keyv, in cases that Keyv's own test suite does not cover. */
 
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { times } from '../../support/soak.js';
+import { jsonToValue, whenOpen } from '../../../src/features/adapters/namespace.js';
+import { openStore } from '../../../src/index.js';
+import { test, times } from '../../support/soak.js';
 import { countAll } from '../../support/whole-store.js';
 import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
 import {
@@ -226,3 +228,41 @@ onEachStore(
     }
   },
 );
+
+onEachStore(
+  'a running Keyv 6 finds and replaces an entry that appears in an earlier layout',
+  async (t, store) => {
+    const keyv = (await keyvOn(t, store, 6))({ namespace: 'a' });
+    const { codec } = await whenOpen(store);
+
+    for (const key of ['keyv/a/a:k', 'keyv/a/k', 'keyv//a::k']) {
+      await keyv.set('k', 'first');
+      t.is(await keyv.get('k'), 'first');
+      await store.set(key, jsonToValue('{"value":"from Keyv 5"}', codec));
+
+      t.is(await keyv.get('k'), 'from Keyv 5');
+      await keyv.set('k', 'last');
+      t.deepEqual([await keyv.get('k'), await store.has(key)], ['last', false]);
+    }
+  },
+);
+
+test('a call does not overtake one that waited for the store to open', async (t) => {
+  await using store = await openStore({ size: 1, threads: 0 });
+  const adapter = new KeyvStore(Promise.resolve(store), { namespace: 'default' });
+  const writes: Promise<unknown>[] = [];
+
+  // The store opens within these microtasks.
+  for (let at = 1; at <= 20; at += 1) {
+    writes.push(adapter.set(`${at}`, 'v'));
+    await undefined;
+  }
+  await Promise.all(writes);
+
+  const entries = await Promise.all(writes.map((_, at) => store.entry(`keyv//${at + 1}`)));
+  const revisions = entries.map(({ revision }) => revision);
+  t.deepEqual(
+    revisions,
+    revisions.toSorted((a, b) => a - b),
+  );
+});
