@@ -327,6 +327,8 @@ function bufferIn(range: ByteRange): Buffer {
 }
 
 function tagOfBytes(bytes: Uint8Array, rules: EncodingRules): number {
+  const { constructor: Type, toJSON } = bytes as Buffer;
+  if (Type === Buffer && toJSON === bufferToJson && rules.format >= 8) return tagBuffer;
   checkBytes(bytes, rules);
   return rules.format >= 8 && Buffer.isBuffer(bytes) ? tagBuffer : tagBytes;
 }

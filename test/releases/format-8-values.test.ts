@@ -4,7 +4,10 @@
  */
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
+import { existingRevision } from '../../src/protocol/command.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { ready } from '../client/conversation.js';
+import { apply, clock, set } from '../protocol/batches.js';
 import { responseTo, resultMachine, unpack } from './fixtures/stored.js';
 
 test('the keyed commands in a 0.8.0 log keep their responses, and are not applied again', async (t) => {
@@ -42,4 +45,16 @@ test('a command with a URL or a Temporal value is never sent to a format 8 host,
   await cluster.settle();
 
   t.deepEqual(await Promise.all(calls), [true, true, true, false, false]);
+});
+
+test('a write with keepTtl that a format 8 host has rejected is rejected in a replay too', (t) => {
+  const update = { kind: 'update', key: 'a', value: 2, args: [existingRevision] };
+
+  const outcomes = [8, 9].map((rules) => {
+    const state = new StateMachine();
+    apply(state, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
+    return apply(state, 2, { commands: [set('a', 1), update] })[1].outcome;
+  });
+
+  t.deepEqual(outcomes, ['mismatch', 'ok']);
 });

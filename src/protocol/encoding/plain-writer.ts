@@ -109,7 +109,7 @@ function writeObject(out: ByteWriter, value: object, walk: Walk, level: number):
 function isOrdinary(value: object, kind: ObjectKind, prototype: object | null): boolean {
   const { toJSON } = value as { toJSON?: unknown };
   if (prototype === Date.prototype) return toJSON === Date.prototype.toJSON && !hasKey(value);
-  const isPlain = prototype === Object.prototype && kind === 'object';
+  const isPlain = (prototype === Object.prototype || prototype === null) && kind === 'object';
   return toJSON === undefined && (isPlain || prototype === Array.prototype);
 }
 

@@ -202,7 +202,7 @@ onEachStore(
 );
 
 onEachStore(
-  'without serialization, toJSON() is applied, and an object with private fields is rejected',
+  'without serialization, toJSON() is applied, and an instance without one is rejected',
   async (t, store) => {
     class User {
       passwordHash = 'SECRET';
@@ -225,6 +225,8 @@ onEachStore(
       });
 
       t.deepEqual(await adapter.get('k'), { value: { id: 7 } });
+      await adapter.set('k', { value: new URL('x:y') });
+      t.is(String((await adapter.get('k')).value), 'x:y');
     }
   },
 );

@@ -310,7 +310,7 @@ test.serial('each caller gets a plain copy of a value that is too large to cache
   const cache = cacheOf(await storeOf(t), 4_000);
   const text = 'x'.repeat(5_000);
   class Page {
-    text = text;
+    toJSON = () => ({ text });
   }
 
   for (const [value, copy = value] of [[new Page(), { text }], [{ text }], [Buffer.from(text)]]) {
