@@ -16,6 +16,7 @@ import {
   text,
 } from '../../base/options/options.js';
 import { isThenable } from '../../base/runtime/promises.js';
+import { unscoped } from '../../base/runtime/scope.js';
 import type { Client } from '../../client/client.js';
 import { inside } from './ambient/ambient.js';
 import { type CallSite, callSiteOf } from './calls/call-site.js';
@@ -209,7 +210,9 @@ function run<T>(
         // `AsyncLocalStorage`.
         if (thread.isPaused) await new Promise<void>((resume) => thread.do(resume));
         bed.world.requestFlush();
-        resolve(await inside(thread, async () => work(trackedStore(bed, thread))));
+        // A client is another process, so no transaction or lock of the caller encloses its work.
+        const run = async (): Promise<T> => work(trackedStore(bed, thread));
+        resolve(await inside(thread, () => unscoped(run)));
       } catch (error) {
         reject(error);
       }

@@ -11,8 +11,9 @@
  * - fails the run if the application spins in a loop that lets no virtual time pass.
  */
 
+import { transactionOn } from '../../../api/call-context.js';
 import { codecs } from '../../../api/codec.js';
-import type { LateWrites } from '../../../api/late-writes.js';
+import { lateWritesOf } from '../../../api/late-writes.js';
 import type { Lease } from '../../../api/store.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
@@ -69,13 +70,14 @@ export class CallTracker {
   /** The simulated application process that makes the calls. */
   readonly #thread: SimThread;
   readonly #settings: StoreSettings;
-  readonly #late: LateWrites;
+  /** The `client` of the store's `info()`. */
+  readonly #client: object;
 
-  constructor(bed: TestBed, thread: SimThread, settings: StoreSettings, late: LateWrites) {
+  constructor(bed: TestBed, thread: SimThread, settings: StoreSettings, client: object) {
     this.#bed = bed;
     this.#thread = thread;
     this.#settings = settings;
-    this.#late = late;
+    this.#client = client;
   }
 
   /**
@@ -112,6 +114,7 @@ export class CallTracker {
     const traits = traitsOf(call, thread, {
       ...this.#settings,
       isTest: thread === bed.test,
+      isRefused: transactionOn(this.#client) !== undefined,
       isProtected: (one) => this.#isProtected(one),
     });
     thread.hasWritten ||= traits.writes;
@@ -231,7 +234,7 @@ export class CallTracker {
       const { prefix, gte, gt } = Object(target);
       const key: unknown = prefix ?? gte ?? gt ?? target;
       const isKey = typeof key === 'string' || key instanceof Uint8Array;
-      return isKey && this.#late.protects(Buffer.from(key));
+      return isKey && lateWritesOf(this.#client).protects(Buffer.from(key));
     });
   }
 

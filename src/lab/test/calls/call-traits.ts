@@ -99,6 +99,8 @@ interface Settings {
   readonly exactlyOnce: boolean;
   readonly requestTimeoutMs: number;
   readonly isTest: boolean;
+  /** Whether the call is made inside a transaction, so that it never reaches the network. */
+  readonly isRefused: boolean;
   /** Whether the write is protected against taking effect after its call has rejected. */
   readonly isProtected: (call: Call) => boolean;
 }
@@ -106,7 +108,7 @@ interface Settings {
 export function traitsOf(
   call: BegunCall,
   thread: Caller,
-  { retry, exactlyOnce, requestTimeoutMs, isTest, isProtected }: Settings,
+  { retry, exactlyOnce, requestTimeoutMs, isTest, isRefused, isProtected }: Settings,
 ): CallTraits {
   const { method, untilMs, begunAt } = call;
   const { effect, returns } = rowOf(method);
@@ -123,7 +125,7 @@ export function traitsOf(
     writes,
     isIdempotent: !writes || isPlain || once !== undefined,
     isRetried: retry,
-    fates: mayBreak ? fatesOf(call, isProtected) : [],
+    fates: mayBreak && !isRefused ? fatesOf(call, isProtected) : [],
     delayMsMax: mayWait ? (untilMs === 0 ? requestTimeoutMs : untilMs - begunAt) / 2 : 0,
     holds: thread.holdings > 0,
     owns: thread.hasClaimed,

@@ -11,21 +11,20 @@
  * Calls that the store makes to its own methods are not tracked.
  */
 
-import { lateWritesOf } from '../../../api/late-writes.js';
 import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/store-errors.js';
 import { isPlain } from '../../../base/options/fields.js';
-import { currentScope, runInScope } from '../../../base/runtime/scope.js';
 import { bindMethods } from '../../../client/bound-methods.js';
 import type { Client } from '../../../client/client.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
 import { EtcdLikeClient, removeEmbeddedMethods } from '../stores/etcd-client.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
-import type { Call, Step } from './call.js';
+import { type Call, isWrite, type Step } from './call.js';
 import { type CallSite, callSiteOf } from './call-site.js';
-import { machineCalls, positionOf, rowOf, valuesOf } from './call-table.js';
+import { argumentOf, machineCalls, positionOf, rowOf, valuesOf } from './call-table.js';
 import { CallTracker } from './call-tracker.js';
+import { CallerContext } from './caller-context.js';
 
 type Method = (...args: unknown[]) => unknown;
 type Methods = Record<string, Method>;
@@ -84,7 +83,7 @@ class TrackedStore {
     this.store = store;
     this.#bed = bed;
     this.#thread = thread;
-    this.#tracker = new CallTracker(bed, thread, settings, lateWritesOf(store.info().client));
+    this.#tracker = new CallTracker(bed, thread, settings, store.info().client);
     for (const name of storeCalls) this.#wrap(methods, name, (args) => ({ method: name, args }));
     for (const name of machineCalls) {
       const unnamed = (args: unknown[]): Call => ({ method: name, args: ['', ...args] });
@@ -141,14 +140,15 @@ class TrackedStore {
         const call = hasOwnArguments ? made : this.#withTtl(made);
         const caller = callSiteOf(entry);
         const site = caller.isDirect ? caller : (origin ?? caller);
-        // A fault may delay the call, which must still be refused or fenced as its caller's.
-        const scope = currentScope();
+        const isFenced = isWrite(call) && Object(argumentOf(call, 'options')).lock === undefined;
+        const context = new CallerContext(isFenced ? this.store.info().client : undefined);
         const tracked = this.#tracker.track(call, site, (args) => {
           const result = this.#as({ isInside: true }, () =>
-            runInScope(scope, () => original(...(hasOwnArguments ? given : args))),
+            context.send(() => original(...(hasOwnArguments ? given : args))),
           );
           return this.#finish(call, site, result as Promise<unknown>);
         });
+        context.holdLocksFor(tracked);
         // A watch normally has a pending `next`, so that does not count as forgotten work.
         if (call.method === 'watch') return tracked;
         return this.#bed.work.watch(this.#thread, site, tracked, call);
