@@ -3,6 +3,7 @@
  * imports nothing from balsa, so it also works with other releases.
  */
 import type { Call } from './dice.js';
+import { messages } from './messages.js';
 
 export interface Outcome {
   readonly beginMs: number;
@@ -32,6 +33,8 @@ export interface Client {
   /** What `balsa/queue` and `balsa/cache` export. */
   readonly queues: unknown;
   readonly caches: unknown;
+  /** Runs code outside the enclosing transaction, as `outside` from 'balsa' does. */
+  readonly outside: <T>(code: () => T) => T;
   /** Whether the client is known to run this release rather than an earlier one. */
   readonly isCurrent?: boolean;
   emit(type: string, handle: string, fields?: object): void;
@@ -49,6 +52,16 @@ export function nowMs(): number {
 
 export function ownError(code: 'aborted' | 'thrown'): Error {
   return Object.assign(new Error(code), { code, stack: code + '\n    at a call'.repeat(30) });
+}
+
+/** Resolves to whether a call is refused, as one without `tx` must be inside a transaction. */
+export async function isRefused(call: () => unknown): Promise<boolean> {
+  try {
+    await call();
+    return false;
+  } catch ({ code, message }) {
+    return code === 'RAFT_INVALID_OPTION' && messages.insideTransaction.test(message);
+  }
 }
 
 export function clientOf(store, features, onEvent: (event: Event) => void): Client {

@@ -2,6 +2,7 @@
  * Defines the interface to a generated program's clients, which run on this thread or in other
  * processes.
  */
+import { outside } from '../../src/api/call-context.js';
 import { StoreCache } from '../../src/features/cache/cache.js';
 import { cacheLimits } from '../../src/features/cache/limits.js';
 import * as queues from '../../src/features/queue/index.js';
@@ -43,7 +44,7 @@ export function clientsOn(stage: Stage, { onEvent, onCrash }: Listeners): Client
   const performOn = (name: string, call: Call, store) => {
     const emit = (event: Event) => onEvent(name, event);
     const openQueue = stage.openQueue ?? queues.openQueue;
-    const features = { queues: { ...queues, openQueue }, caches, isCurrent: true };
+    const features = { queues: { ...queues, openQueue }, caches, outside, isCurrent: true };
     if (!known.has(name)) known.set(name, clientOf(store, features, emit));
     return perform(known.get(name), methods, call);
   };

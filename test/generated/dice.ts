@@ -13,6 +13,8 @@ export interface Call {
   readonly steps?: readonly Call[];
   /** The lock, lease, watch, worker, job or cache that the call opens or works on. */
   readonly handle?: string;
+  /** Whether a write with a `withLock` handle is made from within the callback, without `locked`. */
+  readonly isInCallback?: boolean;
   /** Identifies the call in its client's events. Later calls have higher numbers. */
   readonly serial?: number;
 }

@@ -3,6 +3,7 @@
  * releases, so each pattern has the current wording first, and then theirs.
  */
 export const messages = {
+  insideTransaction: /was called inside a transaction/,
   futureRevision: /^[Rr]evision \d+ does not exist yet/,
   lockOnMachine: /^submit\(\) does not support the 'lock' option|^lock/,
   otherCommand:

@@ -1,8 +1,6 @@
 /** Executes the cache calls that `calls.ts` generates. */
-
-import { elsewhere } from '../../support/elsewhere.js';
 import { allEntries } from '../../support/whole-store.js';
-import { type Client, type Methods, ownError } from '../agent.js';
+import { type Client, isRefused, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 import type { LoadSpec } from './calls.js';
 import { fingerprintOf, valueFrom } from './values.js';
@@ -98,17 +96,19 @@ function endLoads({ handles }: Client, { args: [isForGood] }: Call): void {
 
 /** Makes a call that accepts `tx`, and emits an event before the transaction commits. */
 function change(client: Client, call: Call) {
-  const { store, emit } = client;
+  const { store, emit, outside } = client;
   const { tx: ending, ...options } = call.options ?? {};
   if (!ending) return plain(client, call);
   const key = `${ownPrefix}${call.serial}`;
   let attempts = 0;
   return store.transaction(async (tx) => {
     await tx.get(key);
+    if (client.isCurrent && !(await isRefused(() => plain(client, { ...call, options }))))
+      throw new Error('A call without tx was not refused.');
     const result = await plain(client, { ...call, options: { ...options, tx } });
     tx.delete(key);
     if (ending === 'repeats' && attempts++ === 0)
-      await elsewhere(() => store.set(key, filler(store, 1)));
+      await outside(() => store.set(key, filler(store, 1)));
     if (ending === 'waits') await sleep(40);
     if (ending === 'throws') throw ownError('thrown');
     emit('committing', call.handle, { serial: call.serial });

@@ -1,6 +1,6 @@
 /** Executes the queue calls that `calls.ts` generates. */
 
-import { type Client, type Methods, ownError } from '../agent.js';
+import { type Client, isRefused, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 import { messages } from '../messages.js';
 import { markPrefix, queueName, queueOf, work } from './handlers.js';
@@ -20,6 +20,8 @@ function writing(marksOf: (call: Call, result) => string[]): Methods[string] {
       for (const mark of marksOf(call, result)) tx.increment(markPrefix + mark);
     };
     const code = async (tx) => {
+      if (client.isCurrent && !(await isRefused(() => plain(client, { ...call, options }))))
+        throw new Error('A call without tx was not refused.');
       // A call that the callback does not await must have the same effect, and the same error.
       if (ending !== 'throws' && call.serial % 2 === 1) return void write(tx).catch(() => {});
       await write(tx);

@@ -19,9 +19,20 @@ async function load(file: string) {
   return existsSync(path) ? await import(pathToFileURL(path).href) : {};
 }
 
+/**
+ * Stands in for `outside` in the releases that find a call's transaction through its async stack
+ * trace. The trace ends at a promise with two consumers.
+ */
+function untraced(call: () => unknown): Promise<unknown> {
+  const result = Promise.resolve().then(call);
+  result.catch(() => undefined);
+  result.catch(() => undefined);
+  return result;
+}
+
 async function open() {
-  const { openStore } = await load('index.js');
-  const features = { queues: await load('queue.js'), caches: await load('cache.js') };
+  const { openStore, outside = untraced } = await load('index.js');
+  const features = { outside, queues: await load('queue.js'), caches: await load('cache.js') };
   const given = JSON.parse(options, (name, value) => (name === 'machines' ? urlsOf(value) : value));
   return clientOf(await openStore(given), features, (event) => tell({ event }));
 }

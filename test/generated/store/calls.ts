@@ -140,7 +140,7 @@ function write(method: string, types: string[], weight: number, own: Row<Context
       options.once = { fingerprint: 3, ...once };
     }
     const { handle } = dice.some({ handle: () => dice.any(context.handles.withLock) });
-    return { ...call, options, ...(handle && { handle }) };
+    return { ...call, options, ...(handle && { handle, isInCallback: dice.chance(0.5) }) };
   };
   return { member: `BalsaStore.${method}`, types, weight, draw };
 }
@@ -202,11 +202,62 @@ const rangeStep = (method: string): Row<Context> => ({
   draw: (dice) => ({ args: [rangeOf(dice)], options: pageOptions(dice) }),
 });
 
+const keyStep = (method: string): Row<Context> => ({
+  member: `BalsaTransaction.${method}`,
+  draw: (dice) => ({ args: [keyOf(dice)] }),
+});
+
+/** Generates any call on the store's keys. A transaction must refuse it, so it has no effect. */
+function callWithoutTx(dice: Dice, context: Context): Call {
+  const method = dice.pick([
+    ...['get', 'peek', 'has', 'ttl', 'entry', 'getMany', 'entries', 'keys', 'count', 'set'],
+    ...['setMany', 'cas', 'delete', 'deleteMany', 'increment', 'expire', 'persist', 'atomic'],
+  ]);
+  const { args, steps, handle } = storeCalls[method].draw(dice, context);
+  return { method, args, steps, handle };
+}
+
 export const transactionSteps: Table<Context> = {
   ...writeSteps('BalsaTransaction'),
   get: { member: 'BalsaTransaction.get', weight: 2, draw: (dice) => ({ args: [keyOf(dice)] }) },
   getMany: { member: 'BalsaTransaction.getMany', draw: (dice) => ({ args: [keysOf(dice)] }) },
   ...{ entries: rangeStep('entries'), keys: rangeStep('keys'), count: rangeStep('count') },
+  ...{ has: keyStep('has'), entry: keyStep('entry'), persist: keyStep('persist') },
+  expire: {
+    member: 'BalsaTransaction.expire',
+    draw: (dice) => ({ args: [keyOf(dice), ttlOf(dice)] }),
+  },
+  setMany: {
+    member: 'BalsaTransaction.setMany',
+    types: ['ExpiryOptions'],
+    draw: (dice, context) => ({
+      args: [keysOf(dice).map((key) => [key, newValue(dice)])],
+      options: expiryOptions(dice, context),
+    }),
+  },
+  deleteMany: {
+    member: 'BalsaTransaction.deleteMany',
+    weight: 0.5,
+    draw: (dice) => ({ args: [keysOf(dice)] }),
+  },
+  deleteRange: {
+    member: 'BalsaTransaction.delete(0).prefix',
+    weight: 1.5,
+    draw: (dice) => ({ args: [rangeOf(dice)] }),
+  },
+  // The next three steps need the rules of a release that has `outside`.
+  withoutTx: {
+    member: 'outside',
+    weight: 0.7,
+    draw: (dice, context) => ({ args: [callWithoutTx(dice, context)] }),
+  },
+  outside: {
+    member: 'outside',
+    weight: 0.4,
+    // The key is in none of the model's ranges, because every run of the callback repeats the call.
+    draw: (dice) => ({ args: [{ method: dice.pick(['get', 'increment']), args: ['attempts'] }] }),
+  },
+  missingAwait: { member: 'outside', weight: 0.2, draw: (dice) => ({ args: [keyOf(dice)] }) },
   throw: { weight: 0.2, draw: () => ({ args: [] }) },
 };
 

@@ -55,6 +55,27 @@ export class Draft {
     return value;
   }
 
+  /** A key that the call has written has no revision yet. */
+  entry(key: string): StoreEntry | undefined {
+    const [stored, write] = [this.before.get(key), this.writes.get(key)];
+    if (!write) return this.has(key) ? stored : undefined;
+    const { version = 0, createRevision = 0 } = stored ?? {};
+    const leaseId = write.end === 'kept' ? stored?.leaseId : write.end?.leaseId;
+    return {
+      key,
+      value: this.get(key),
+      version: version + 1,
+      createRevision,
+      revision: 0,
+      leaseId,
+    };
+  }
+
+  /** Whether a key has a TTL or a lease. */
+  expires(key: string): boolean {
+    return this.entry(key)?.leaseId !== undefined || this.writes.get(key)?.end?.ttlMs !== undefined;
+  }
+
   keys(range, { limit = Infinity, reverse = false } = {}): string[] {
     const all = [...new Set([...this.before.keys(), ...this.writes.keys()])].sort();
     const found = all.filter((key) => isIn(key, range) && this.has(key));
@@ -115,7 +136,7 @@ const rules = {
   get: (draft, [key]) => draft.get(key),
   peek: (draft, [key]) => draft.get(key),
   has: (draft, [key]) => draft.get(key) !== undefined,
-  entry: (draft, [key]) => draft.before.get(key),
+  entry: (draft, [key]) => draft.entry(key),
   getMany: (draft, [keys]) => keys.map((key) => draft.get(key)),
   entries: (draft, [range], options) =>
     draft.keys(range, options).map((key) => draft.before.get(key)),
@@ -151,11 +172,11 @@ const rules = {
   deleteMany: (draft, [keys]) => deletion(keys.reduce((sum, key) => sum + draft.delete(key), 0)),
   increment: (draft, [key, by], options) => draft.increment(key, by, options),
   expire(draft, [key, ttlMs]) {
-    if (draft.before.has(key)) draft.set(key, draft.get(key), { ttlMs });
-    return draft.before.has(key);
+    if (draft.has(key)) draft.set(key, draft.get(key), { ttlMs });
+    return draft.has(key);
   },
   persist(draft, [key]) {
-    const hasEnd = draft.before.get(key)?.leaseId !== undefined;
+    const hasEnd = draft.expires(key);
     if (hasEnd) draft.set(key, draft.get(key));
     return hasEnd;
   },
@@ -179,7 +200,13 @@ const rules = {
       if (method === 'throw') throw 'thrown';
       if (method === 'entries')
         return draft.keys(...args, options).map((key) => [key, draft.get(key)]);
-      if (isRead(method)) return rules[method](draft, args, options);
+      if (method === 'missingAwait') throw 'RAFT_INVALID_OPTION';
+      // These two steps report whether their call was refused.
+      if (method === 'withoutTx' || method === 'outside') return method === 'withoutTx';
+      if (isRead(method) || method === 'expire' || method === 'persist')
+        return rules[method](draft, args, options);
+      if (method.endsWith('Many')) return void rules[method](draft, args, options);
+      if (method === 'deleteRange') return void draft.delete(...args);
       return void draft[method](...args, options);
     }),
 };

@@ -1,10 +1,21 @@
 /** Executes the store calls that `calls.ts` generates. */
-import { type Client, type Methods, ownError } from '../agent.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { type Client, isRefused, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 
-/** A write that has the handle of a `withLock` call uses that call's fenced store. */
-const storeOf = ({ store, handles }: Client, { handle }: Call) =>
-  handle ? handles.get(handle).locked : store;
+/**
+ * Makes a call on the store. A write that has the handle of a `withLock` call uses that call's
+ * fenced store, or else the store itself from within the callback, which must fence it too.
+ */
+function onStore(make: (store, call: Call, client: Client) => unknown): Methods[string] {
+  return (client, call) => {
+    const { locked = client.store, inCallback } = client.handles.get(call.handle) ?? {};
+    // The context does not fence a write that has its own locks.
+    return call.isInCallback && inCallback && client.isCurrent && !call.options?.lock
+      ? inCallback(make, client.store, call, client)
+      : make(locked, call, client);
+  };
+}
 
 async function plain(target, { method, args, options }: Call) {
   const result = target[method](...args, ...(options ? [options] : []));
@@ -15,30 +26,40 @@ async function plain(target, { method, args, options }: Call) {
 }
 
 /** A call without a new value deletes the key. An earlier release rejects `deletion` as a value. */
-function cas(client: Client, { args: [key, expected, value], ...call }: Call) {
-  const swap = (next) => storeOf(client, call).cas(key, expected, next, call.options);
+function cas(store, { args: [key, expected, value], options }: Call) {
+  const swap = (next) => store.cas(key, expected, next, options);
   return swap(value ?? Symbol.for('balsa.deletion')).catch((error) =>
     error.code === 'RAFT_VALUE_NOT_CLONEABLE' ? swap(value) : Promise.reject(error),
   );
 }
 
-function atomic(client: Client, call: Call) {
-  const write = storeOf(client, call).atomic();
+function atomic(store, call: Call) {
+  const write = store.atomic();
   for (const { method, args, options } of call.steps) write[method](...args, options);
   return write.commit(call.options);
 }
 
 /** Runs a transaction, and resolves to the values that its steps have read. */
-function transaction(client: Client, call: Call) {
-  return storeOf(client, call).transaction(async (tx) => {
+function transaction(store, call: Call, client: Client) {
+  return store.transaction(async (tx) => {
     const reads = [];
     for (const step of call.steps) {
       if (step.method === 'throw') throw ownError('thrown');
-      const read = await plain(tx, step);
-      reads.push(step.method === 'entries' ? read.map(({ key, value }) => [key, value]) : read);
+      if (step.method === 'missingAwait') return void tx.get(...step.args).catch(() => {});
+      reads.push(await performStep(tx, step, client));
     }
     return reads;
   }, call.options);
+}
+
+async function performStep(tx, step: Call, client: Client) {
+  const [first] = step.args;
+  const onStoreItself = () => storeMethods[first.method](client, first);
+  if (step.method === 'withoutTx') return await isRefused(onStoreItself);
+  if (step.method === 'outside') return await isRefused(() => client.outside(onStoreItself));
+  if (step.method === 'deleteRange') return tx.delete(first);
+  const read = await plain(tx, step);
+  return step.method === 'entries' ? read.map(({ key, value }) => [key, value]) : read;
 }
 
 /** Stores a lock or lease under its handle, and emits an event when it ends. */
@@ -58,10 +79,16 @@ async function lock(client: Client, { args, options, handle }: Call) {
 function withLock(client: Client, { args, options, handle }: Call) {
   return new Promise((resolve, reject) => {
     const code = (locked, signal) =>
-      new Promise((end) => {
+      new Promise((finish) => {
+        const held = { locked, inCallback: AsyncLocalStorage.snapshot() };
+        const end = () => {
+          held.inCallback = undefined;
+          finish();
+        };
         // Aborting the call only signals the callback, which holds the lock until it returns.
         signal.addEventListener('abort', end);
-        hold(client, handle, signal, { locked, release: () => Promise.all([end(), ended]) });
+        held.release = () => Promise.all([end(), ended]);
+        hold(client, handle, signal, held);
         if (signal.aborted) end();
         resolve(locked.token);
       });
@@ -98,10 +125,9 @@ const plainMethods = [
 ];
 
 export const storeMethods: Methods = {
-  ...Object.fromEntries(
-    plainMethods.map((method) => [method, (client, call) => plain(storeOf(client, call), call)]),
-  ),
-  ...{ cas, atomic, transaction, lock, withLock, lease, watch },
+  ...Object.fromEntries(plainMethods.map((method) => [method, onStore(plain)])),
+  ...{ cas: onStore(cas), atomic: onStore(atomic), transaction: onStore(transaction) },
+  ...{ lock, withLock, lease, watch },
   ref: ({ store }) => void store.ref(),
   unref: ({ store }) => void store.unref(),
   close: ({ store }) => store.close(),
