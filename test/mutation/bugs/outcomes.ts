@@ -56,8 +56,8 @@ export const outcomes: readonly Mutant[] = [
     scenario: thrownInLine,
     edits: [
       {
-        file: 'api/transactions/transaction.js',
-        find: 'if (writes.size > 0)\n            this.#write = request;',
+        file: 'api/transactions/commit.js',
+        find: 'if (!writes.isEmpty)\n            this.#write = request;',
         replace: 'this.#write = request;',
       },
     ],
@@ -78,7 +78,7 @@ export const outcomes: readonly Mutant[] = [
     seen: release,
     edits: [
       {
-        file: 'api/transactions/transaction.js',
+        file: 'api/transactions/commit.js',
         find: "outcomeClaimedBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
         replace: 'reason',
       },

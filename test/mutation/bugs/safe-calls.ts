@@ -75,9 +75,9 @@ export const safeCalls: readonly Mutant[] = [
       'a transaction commits without checking that its idempotency key (`once`) is still unused',
     seen: 'any system that checks and stores an idempotency key in separate steps',
     edits: [
-      editOf('api/transactions/transaction.js')(
-        'const write = writes.get(name);',
-        'const write = writes.get(name); if (write?.ttlMs === 86_400_000) continue;',
+      editOf('api/transactions/commit.js')(
+        'const write = writes.byKey.get(name);',
+        'const write = writes.byKey.get(name); if (write?.ttlMs === 86_400_000) continue;',
       ),
     ],
   },
