@@ -3,6 +3,7 @@
  * operations, and all writes during a corruption alarm. Also tests reads of an empty range. The
  * `exactlyOnce`, `once` and `lock` options each use one of the 128 operations.
  */
+import { outside } from '../../src/api/call-context.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { all, codeOf } from '../api/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
@@ -75,9 +76,11 @@ soakWithEtcd(
     await store.transaction(async (tx) => {
       const values = await tx.getMany<number>(keys);
       if (++runs === 1)
-        await other.setMany(
-          keys.map((key) => [key, 10]),
-          long,
+        await outside(() =>
+          other.setMany(
+            keys.map((key) => [key, 10]),
+            long,
+          ),
         );
       for (const [at, key] of keys.entries()) tx.set(key, values[at] + 1, { keepTtl: true });
     });

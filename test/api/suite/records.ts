@@ -3,8 +3,8 @@
  * `../suite.ts` runs these tests on every kind of store.
  */
 
+import { outside } from '../../../src/api/call-context.js';
 import type { Key, KeyRange, Store, Transaction } from '../../../src/api/store.js';
-import { elsewhere } from '../../support/elsewhere.js';
 import { all, type Fact, inShort, type Stage, until } from './stage.js';
 
 /** Spelled out, because these prefixes are a stored format. */
@@ -166,7 +166,7 @@ async function runsOf(
   await store.transaction(async (tx) => {
     runs += 1;
     await read(tx);
-    if (runs === 1) await elsewhere(() => write(other));
+    if (runs === 1) await outside(() => write(other));
     tx.set('a', runs + 1);
   });
   return runs;

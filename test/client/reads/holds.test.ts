@@ -3,7 +3,9 @@
  * afterwards. A scan is a read of a range of keys, which fetches them page by page at one revision.
  * A stale scan (`consistency: 'stale'`) may be served by any node.
  */
+
 import test from 'ava';
+import { outside } from '../../../src/api/call-context.js';
 import { kibi, mebi, Simulated } from '../simulated.js';
 
 const short = { historyBytes: 16 * kibi, historyBytesMax: mebi };
@@ -107,9 +109,11 @@ test('a read-only transaction sees one revision despite concurrent writes, and r
   using cluster = await filled();
   const values = cluster.reader.transaction(async (tx) => {
     const first = await tx.get('job/1');
-    await cluster.writer.set('job/2', 'new');
-    await cluster.writer.set('other', new Uint8Array(256 * kibi));
-    await cluster.writer.set('other', new Uint8Array(256 * kibi));
+    await outside(async () => {
+      await cluster.writer.set('job/2', 'new');
+      await cluster.writer.set('other', new Uint8Array(256 * kibi));
+      await cluster.writer.set('other', new Uint8Array(256 * kibi));
+    });
     return [first, await tx.get('job/2')];
   });
 

@@ -4,7 +4,9 @@
  * replaces the round of heartbeats (ReadIndex) that confirms its leadership. The client `reader`
  * uses these optimizations, while `writer` does not.
  */
+
 import { getEventListeners } from 'node:events';
+import { outside } from '../../../src/api/call-context.js';
 import type { ReadOptions } from '../../../src/api/store.js';
 import { listOf } from '../../../src/lab/sim/programs/program.js';
 import { soak, test } from '../../support/soak.js';
@@ -178,7 +180,7 @@ test('reads fail with RAFT_TIMEOUT while a majority of the nodes is down', async
   }
 });
 
-test('the callback of a timed-out transaction may start a new one while another transaction is running', async (t) => {
+test('the callback of a timed-out transaction needs outside() to start a new one, as if it had not timed out', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   let goOn = (): void => {};
@@ -188,7 +190,8 @@ test('the callback of a timed-out transaction may start a new one while another 
   let inner: Promise<unknown> | undefined;
   const slow = async (): Promise<void> => {
     await gate;
-    inner = reader.transaction((tx) => tx.get('a'));
+    const start = () => reader.transaction((tx) => tx.get('a'));
+    inner = Promise.all([start().catch(({ code }) => code), outside(start)]);
   };
   await t.throwsAsync(cluster.run(reader.transaction(slow, { timeoutMs: 10 })));
 
@@ -199,5 +202,5 @@ test('the callback of a timed-out transaction may start a new one while another 
     }),
   );
 
-  t.is(await cluster.run(Promise.resolve(inner)), 2);
+  t.deepEqual(await cluster.run(Promise.resolve(inner)), ['RAFT_INVALID_OPTION', 2]);
 });

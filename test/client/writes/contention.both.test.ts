@@ -2,6 +2,7 @@
  * Tests that clients whose transactions all read and write one key get a fair share of the commits,
  * however fast each of them is.
  */
+import { outside } from '../../../src/api/call-context.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import { soak, test } from '../../support/soak.js';
 import { usualOptions } from '../simulated.js';
@@ -21,7 +22,7 @@ async function commitsOf(clients: number, inFlight: number, ms: number, slow: nu
   for (const [at, { store }] of cluster.clients.entries()) {
     const add = async (tx) => {
       const count = (await tx.get('n')) ?? 0;
-      if (slow.includes(at)) await store.readIndex();
+      if (slow.includes(at)) await outside(() => store.readIndex());
       tx.set('n', count + 1);
       return count;
     };

@@ -2,7 +2,9 @@
  * Tests a race between two transactions with the same idempotency key (`once`): one finds no record
  * of the key, and then the other commits from another client.
  */
+
 import test from 'ava';
+import { outside } from '../../../src/api/call-context.js';
 import { Simulated } from '../simulated.js';
 
 test("a duplicate transaction returns the original's result, even if its callback throws when it sees the original's writes", async (t) => {
@@ -13,7 +15,9 @@ test("a duplicate transaction returns the original's result, even if its callbac
     return 'receipt';
   };
   const late = async (tx) => {
-    await cluster.writer.transaction(pay, { once: { key: 'order', fingerprint: null } });
+    await outside(() =>
+      cluster.writer.transaction(pay, { once: { key: 'order', fingerprint: null } }),
+    );
     return await pay(tx);
   };
 

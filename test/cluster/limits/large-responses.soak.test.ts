@@ -4,8 +4,7 @@
  */
 
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { elsewhere } from '../../support/elsewhere.js';
+import { createCluster, outside } from '../../../src/index.js';
 
 const range = Array.from({ length: 40 }, (_, at) => at);
 const textAt = (at: number): string => `${at}`.padEnd(1_000);
@@ -34,7 +33,7 @@ test('a transaction with large reads is retried with the current values after a 
   const values = await cluster.transaction(async (tx) => {
     runs += 1;
     const all = await tx.getMany(range.map((at) => `k${at}`));
-    if (runs === 1) await elsewhere(() => cluster.set('k0', 'new'));
+    if (runs === 1) await outside(() => cluster.set('k0', 'new'));
     tx.set('runs', runs);
     return all;
   });
@@ -59,7 +58,7 @@ test('failed conditional writes and a transaction can each return more than 16 M
   const sum = await cluster.transaction(async (tx) => {
     runs += 1;
     const values = await tx.getMany<Uint8Array>(keys);
-    if (runs === 1) await elsewhere(() => cluster.set('k39', new Uint8Array(1)));
+    if (runs === 1) await outside(() => cluster.set('k39', new Uint8Array(1)));
     tx.set('runs', runs);
     return values.reduce((bytes, value) => bytes + (value?.length ?? 0), 0);
   });

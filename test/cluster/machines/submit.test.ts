@@ -7,7 +7,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { createCluster, onceRange, openStore } from '../../../src/index.js';
+import { createCluster, onceRange, openStore, outside } from '../../../src/index.js';
 import { simulateEach } from '../../lab/test/many-seeds.js';
 import { directoryOf } from '../../support/directory.js';
 import { until } from '../../support/until.js';
@@ -37,7 +37,7 @@ test('keyed commands keep their order, and each state machine has its own keys',
 for (const options of [undefined, { timeoutMs: 60_000 }, { once: 'key' }]) {
   const call = `submit(command, ${JSON.stringify(options)})`;
 
-  test(`${call} is rejected if a transaction’s callback awaits it`, async (t) => {
+  test(`${call} is rejected inside a transaction`, async (t) => {
     await using cluster = await open();
 
     const error = await t.throwsAsync(
@@ -48,17 +48,17 @@ for (const options of [undefined, { timeoutMs: 60_000 }, { once: 'key' }]) {
     );
 
     t.like(error, { code: 'RAFT_INVALID_OPTION' });
-    t.regex(error.message, /not part of the transaction.*submit\(\)/);
+    t.regex(error.message, /submit\(\) was called inside a transaction/);
     t.is(await cluster.query(), 0);
   });
 
-  test(`${call} is applied in order if a transaction’s callback only starts it`, async (t) => {
+  test(`${call} is applied in order if a transaction’s callback starts it with outside()`, async (t) => {
     await using cluster = await open();
     let submits = [];
 
     await cluster.transaction(async (tx) => {
       await tx.get('key');
-      submits = [cluster.submit(0, options), cluster.submit(0)];
+      submits = outside(() => [cluster.submit(0, options), cluster.submit(0)]);
     });
 
     t.deepEqual((await Promise.all(submits)).map(numberOf), [1, 2]);

@@ -9,7 +9,7 @@ import { SessionStore } from '../../../src/features/adapters/express-session.js'
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
 import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openStore, type Store } from '../../../src/index.js';
+import { openStore, type Store, type Transaction } from '../../../src/index.js';
 
 /** A counter that is kept in an adapter. */
 interface Counter {
@@ -60,15 +60,15 @@ const counters: Record<string, (store: Store) => Counter> = {
   },
 };
 
-/** A read on the store itself joins the transaction, but must not take the adapter's read along. */
-const reads: Record<string, (store: Store, counter: Counter) => ReturnType<Counter['read']>> = {
+/** A read on `tx` must not take the adapter's read along into the transaction. */
+const reads: Record<string, (tx: Transaction, counter: Counter) => ReturnType<Counter['read']>> = {
   'a read': (_, counter) => counter.read(),
-  async 'a read after store.get()'(store, counter) {
-    await store.get('settings');
+  async 'a read after tx.get()'(tx, counter) {
+    await tx.get('settings');
     return await counter.read();
   },
-  async 'a read beside store.get()'(store, counter) {
-    return (await Promise.all([store.get('settings'), counter.read()]))[1];
+  async 'a read beside tx.get()'(tx, counter) {
+    return (await Promise.all([tx.get('settings'), counter.read()]))[1];
   },
 };
 
@@ -84,7 +84,7 @@ for (const [name, open] of Object.entries(counters)) {
         runs += 1;
         if (runs > 1) throw new Error('The transaction ran again.');
         tx.set('order', 'paid');
-        await counter.write(Number(await read(store, counter)) + 1);
+        await counter.write(Number(await read(tx, counter)) + 1);
       });
 
       t.is(Number(await counter.read()), 2);
@@ -127,7 +127,7 @@ test.serial(
     await store.transaction(async (tx) => {
       tx.set('order', 'paid');
       const counting = counter.write(1);
-      for (let index = 0; index < 20; index += 1) await store.get(`setting/${index}`);
+      for (let index = 0; index < 20; index += 1) await tx.get(`setting/${index}`);
       await counting;
     });
 

@@ -363,17 +363,19 @@ test.serial(
 );
 
 test.serial(
-  'an add() that times out inside a transaction adds no job when the transaction commits',
+  'an add() that times out inside a transaction fails the transaction, and adds no job later',
   async (t) => {
     await withRetry(async (store, freeze) => {
       const jobs = openQueue(store, 'q');
 
-      const outcome = await store.transaction(async (tx) => {
-        const thaw = freeze();
-        const said = await outcomeOf(jobs.add(1, { tx, callTimeoutMs: timeoutMs }));
-        thaw();
-        return await sleep(5_000, said);
-      });
+      const outcome = await outcomeOf(
+        store.transaction(async (tx) => {
+          const thaw = freeze();
+          await outcomeOf(jobs.add(1, { tx, callTimeoutMs: timeoutMs }));
+          thaw();
+          await sleep(5_000);
+        }),
+      );
 
       t.deepEqual([outcome, (await jobs.counts()).waiting], ['RAFT_TIMEOUT rejected', 0]);
     });

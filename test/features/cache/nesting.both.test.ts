@@ -2,6 +2,7 @@
  * Tests cache calls that are made inside a transaction callback, or inside the load function that
  * is passed to `getOrLoad()`. A handle is one result of `openCache()`.
  */
+import { outside } from '../../../src/api/call-context.js';
 import { codeOf, gate } from '../../api/suite/stage.js';
 import { onTextStores } from '../adapters/stores.js';
 import { cacheOf } from './helpers.js';
@@ -97,7 +98,7 @@ onTextStores(
     const awaited = async (tx) => tx.set('n', (await cache.getOrLoad('n', () => tx.get('n'))) + 1);
     const awaitedLater = async (tx) => {
       const loading = cache.getOrLoad('n', () => tx.get('n'));
-      await store.count({ prefix: 'other' });
+      await tx.count({ prefix: 'other' });
       tx.set('n', (await loading) + 1);
     };
     await store.set('n', 0);
@@ -187,7 +188,7 @@ onTextStores(
 );
 
 onTextStores(
-  'invalidate() inside a transaction takes effect again at the commit, even without the tx option',
+  'invalidate() inside a transaction takes effect at the commit, so a value that is loaded meanwhile does not survive',
   async (t, store) => {
     const cache = cacheOf(store);
     const page = () => cache.getOrLoad('page', () => store.get('product'), { tags: ['product'] });
@@ -196,7 +197,7 @@ onTextStores(
 
     const changing = store.transaction(async (tx) => {
       tx.set('product', 'new');
-      await cache.invalidate('product');
+      await cache.invalidate('product', { tx });
       invalidated.open();
       await reloaded.opened;
     });
@@ -210,13 +211,17 @@ onTextStores(
 );
 
 onTextStores(
-  'awaiting cache.set() or cache.clear() inside a transaction is rejected',
+  'a cache write without tx is rejected inside a transaction, unless it is wrapped in outside()',
   async (t, store) => {
     const cache = cacheOf(store);
-    await cache.set('a', 1);
+    await cache.set('a', 1, { tags: ['tag'] });
 
     t.is(await codeOf(() => store.transaction(() => cache.set('a', 2))), refused);
     t.is(await codeOf(() => store.transaction(() => cache.clear())), refused);
+    t.is(await codeOf(() => store.transaction(() => cache.delete('a'))), refused);
+    t.is(await codeOf(() => store.transaction(() => cache.invalidate('tag'))), refused);
     t.is(await cache.get('a'), 1);
+    await store.transaction(() => outside(() => cache.set('a', 2)));
+    t.is(await cache.get('a'), 2);
   },
 );

@@ -6,12 +6,12 @@
  * id. It has a separate key, which the check must also take into account.
  */
 
+import { outside } from '../../../src/api/call-context.js';
 import { commitAll } from '../../../src/features/queue/changes.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { JobStore } from '../../../src/features/queue/job-store.js';
 import { prefixOf, successorPath } from '../../../src/features/queue/keys.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
-import { elsewhere } from '../../support/elsewhere.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
@@ -28,7 +28,7 @@ async function addAfter(store, reads: number, inFirstRun = async () => {}): Prom
     await tx.getMany(upTo(reads).map(String));
     runs.push((await openQueue(store, 'q').add(1, { id: 'a', tx })).added);
     tx.delete('other');
-    if (runs.length === 1) await elsewhere(() => inFirstRun());
+    if (runs.length === 1) await outside(() => inFirstRun());
   });
   return runs;
 }
@@ -87,7 +87,7 @@ async function addBesideSuccessor(t, store, options) {
   await store.transaction(async (tx) => {
     await tx.getMany(upTo(store.info().operationsMax - 1).map(String));
     t.like(await queue.add('added', { ...options, id: 'a', tx }), { added: true });
-    await elsewhere(() => leaveSuccessor(store));
+    await outside(() => leaveSuccessor(store));
   });
   return queue;
 }

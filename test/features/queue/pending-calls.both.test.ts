@@ -1,5 +1,7 @@
 /** Tests queue calls inside a transaction callback that are not awaited, or that omit `{ tx }`. */
+
 import { once } from 'node:events';
+import { outside } from '../../../src/api/call-context.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { codeOf } from '../../api/suite/stage.js';
 import { onTextStores } from '../adapters/stores.js';
@@ -29,7 +31,7 @@ onTextStores(
 );
 
 onTextStores(
-  'a failed add() fails its transaction, unless the callback awaits it and handles the error',
+  'a failed add() fails its transaction, even if the callback handles the error',
   async (t, store) => {
     const queue = openQueue(store, 'failing');
     const add = (tx) => queue.add('job', { tx, priority: Number.NaN });
@@ -44,9 +46,9 @@ onTextStores(
 
     t.is(await verdictOf((tx) => void add(tx)), refused);
     t.is(await verdictOf((tx) => void add(tx).catch(() => undefined)), refused);
+    t.is(await verdictOf((tx) => add(tx).catch(() => undefined)), refused);
+    t.is(await verdictOf((tx) => Promise.allSettled([add(tx)])), refused);
     t.is(await store.get('orders'), undefined);
-    t.is(await verdictOf((tx) => add(tx).catch(() => undefined)), 'done');
-    t.is(await verdictOf((tx) => Promise.allSettled([add(tx)])), 'done');
   },
 );
 
@@ -64,18 +66,22 @@ onTextStores(
 );
 
 onTextStores(
-  'add() without tx inside a transaction is rejected only if the callback awaits it',
+  'a queue call without tx is rejected inside a transaction, even if the callback does not await it',
   async (t, store) => {
     const queue = openQueue(store, 'outside');
     let background: Promise<unknown> | undefined;
 
     t.is(await codeOf(() => store.transaction(() => queue.add('awaited'))), refused);
-    await store.transaction(async () => {
-      background = queue.add('background');
-      await queue.counts();
+    t.is(await codeOf(() => store.transaction(() => queue.counts())), refused);
+    await store.transaction(() => {
+      background = codeOf(() => queue.add('background'));
     });
-    await background;
+    await store.transaction(() => outside(() => queue.add('independent')));
 
-    t.is((await queue.counts()).waiting, 1);
+    t.is(await background, refused);
+    t.deepEqual(
+      (await queue.jobs('waiting')).jobs.map(({ data }) => data),
+      ['independent'],
+    );
   },
 );

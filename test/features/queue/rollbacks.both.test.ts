@@ -5,12 +5,12 @@
  * hint.
  */
 
+import { outside } from '../../../src/api/call-context.js';
 import { readHints } from '../../../src/features/queue/groups/hints.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { JobStore } from '../../../src/features/queue/job-store.js';
 import { fencePath } from '../../../src/features/queue/keys.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
-import { elsewhere } from '../../support/elsewhere.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
@@ -69,7 +69,7 @@ soakOnEachStore(
     await store.transaction(async (tx) => {
       if (await tx.get('sold out')) return;
       await calls.add(openQueue(store, 'q'), tx);
-      await elsewhere(() => store.increment('sold out'));
+      await outside(() => store.increment('sold out'));
     });
 
     t.deepEqual(await revisionsOf(store), {});
@@ -102,7 +102,7 @@ soakOnEachStore(
 
     await store.transaction(async (tx) => {
       await calls.add(queue, tx);
-      if (++runs === 1) await elsewhere(() => queue.add(0, { ...urgent, priority: 9 }));
+      if (++runs === 1) await outside(() => queue.add(0, { ...urgent, priority: 9 }));
     });
 
     t.like(await readHints(jobStoreOf(store)), { priority: 9 });
