@@ -189,7 +189,7 @@ onEtcd('count() sends no extra request for leases that expired long ago', async 
   const methods = [];
   etcd.before = (method) => void methods.push(method);
 
-  t.is(await store.count(), 0);
+  t.is(await store.count({ prefix: 'k0' }), 0);
   t.deepEqual(methods, ['range']);
 });
 
@@ -307,7 +307,7 @@ onEtcd('calls that encounter no expired key take one request each', async (t, { 
 
   await store.get('k000');
   await store.has('k000');
-  await store.count();
+  await store.count({ prefix: 'k0' });
   await store.ttl('k000');
   await store.set('k000', 1, { ifRevision: revision, keepTtl: true });
   await store.delete('k001');

@@ -80,7 +80,7 @@ test.serial(
 
     for (const idleMs of [0, 9_000, 9_000, 11_000]) {
       await etcd.pass(idleMs);
-      await etcd.until(all(store.entries({})));
+      await etcd.until(all(store.entries({ prefix: 'k/' })));
       for (const channel of client.channels) seen.add(channel);
       counts.push(seen.size);
     }

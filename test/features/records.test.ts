@@ -3,6 +3,8 @@
  * and that an application is warned if its own keys are under the prefix of the Level adapter.
  * `test/api/suite/records.ts` tests the ranges themselves on every kind of store.
  */
+
+import { simulate } from '../../src/lab/test/simulate.js';
 import test from 'ava';
 import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.js';
 import { SessionStore } from '../../src/features/adapters/express-session.js';
@@ -13,6 +15,7 @@ import { openCache } from '../../src/features/cache/index.js';
 import { openQueue } from '../../src/features/queue/index.js';
 import { createCluster } from '../../src/index.js';
 import { reservedPrefixes } from '../../src/protocol/reserved-keys.js';
+import { scannedKeyCount } from '../../src/state-machine/queries/range-read.js';
 import { countAll } from '../support/whole-store.js';
 
 const namespace = 'site';
@@ -61,6 +64,32 @@ test.serial("an application's key under level/ is readable, and causes one warni
 
   t.deepEqual(await Array.fromAsync(store.keys({ prefix: 'level/' })), ['level/1', 'level/2']);
   t.deepEqual(warnings, ['BALSA_RESERVED_PREFIX']);
+});
+
+test.serial('a range does not scan the records that it skips', async (t) => {
+  await simulate({ seed: 1, faults: [] }, async ({ cluster: store }) => {
+    await store.setMany(Array.from({ length: 2_000 }, (_, at) => [`keyv/n/${at}`, at]));
+    await store.setMany(['a', 'z'].map((key) => [key, 1]));
+    const before = scannedKeyCount();
+
+    t.deepEqual([await store.count(), await Array.fromAsync(store.keys())], [2, ['a', 'z']]);
+    // Each of the two reads finds each key twice: once for the revision, and once for the result.
+    t.is(scannedKeyCount() - before, 8);
+  });
+});
+
+test.serial('a range delete across records frees space in a full store', async (t) => {
+  await using store = await createCluster({ ...options, storeBytesMax: 2 ** 16 });
+  await store.set('keyv/n/1', 1);
+  await t.throwsAsync(
+    async () => {
+      for (let at = 0; at < 1_000; at += 1) await store.set(`a${at}`, 'x'.repeat(2_000));
+    },
+    { code: 'RAFT_OVERLOADED' },
+  );
+
+  t.true((await store.delete({ prefix: '' })).existed);
+  t.is(await countAll(store), 1);
 });
 
 test('the reserved prefixes are listed in key order, on which splitting a range relies', (t) => {
