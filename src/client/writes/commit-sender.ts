@@ -65,12 +65,13 @@ export class CommitSender {
   send(given: CalledWrite): Promise<Outcome> {
     const write = given.method === 'delete' ? inVisibleParts(given) : given;
     const { call, use } = write;
-    const own = use ? withoutOnce(call) : this.#withIdentity(write);
+    const own = use ? withoutOnce(call) : this.#withIdentity(given);
     const code = codeOfOne(write);
     if (code !== undefined && call.lock === undefined) return this.#sendOne(code, write, own);
-    if (call.lock === undefined) return this.#sendAll(write, own);
+    const form = call.once && { mayBeSingle: codeOfOne(given) !== undefined };
+    if (call.lock === undefined) return this.#sendAll(write, own, form);
     const operations = [...fencesOf(call), ...write.operations];
-    return this.#sendAll({ ...write, operations }, own, { mayBeSingle: code !== undefined });
+    return this.#sendAll({ ...write, operations }, own, form);
   }
 
   /** Adds the write's identity to its call, if the caller chose its serial number. */

@@ -27,9 +27,12 @@ type ErrorFactory = () => RaftError;
 export class SentCommit implements CommitCallState {
   commands: number;
   readonly hasMove: boolean;
-  /** Whether the write is sent as a single command if it has no locks. */
+  /** Whether an attempt without locks may have been sent as a single command. */
   mayBeSingle = false;
-  /** The number of guards and operations, apart from the lock guards. */
+  /**
+   * The number of guards and operations, apart from the lock guards. The parts of a range count as
+   * one, because earlier releases deleted it with one command.
+   */
   #unfencedCount = 0;
   readonly #method: WriteMethod;
   /** Set if the write has an idempotency key (`once`). */
@@ -56,7 +59,8 @@ export class SentCommit implements CommitCallState {
     this.#codec = codec;
     for (let at = 0; at < operations.length; at += 1) {
       const operation = operations[at] as StoreOperation;
-      if (operation.kind !== 'lock') this.#unfencedCount += 1;
+      const isFurtherPart = method === 'delete' && operations[at - 1]?.kind === 'delete';
+      if (operation.kind !== 'lock' && !isFurtherPart) this.#unfencedCount += 1;
       const rejection = rejectionOf(operation);
       if (rejection === undefined) continue;
       this.#rejections ??= new Array(operations.length);

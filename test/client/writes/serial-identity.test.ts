@@ -111,6 +111,20 @@ for (const hasIdentity of [true, false]) {
   });
 }
 
+test.serial(
+  'a range delete that an earlier release sent as one command can be retried',
+  async (t) => {
+    await using store = await createCluster(small);
+    await begin(store);
+    // This range has no reserved keys in it, so it is a single command, as every range used to be.
+    const first = await withoutIdentity(() => store.delete({ gte: 'a', lt: 'b0' }, numbered(1)));
+    await begin(store);
+
+    t.deepEqual(await store.delete({ prefix: '' }, numbered(1)), first);
+    t.is(await store.count(), 2);
+  },
+);
+
 test.serial('a write that has lost its lock leaves its serial number free', async (t) => {
   await using store = await createCluster(small);
   const released = await store.lock('import');
