@@ -21,6 +21,79 @@ function named(...calls: string[]): Record<string, string> {
 
 /** The changelog's upgrade steps, applied to the old tests so that these still run. */
 export const upgradeSteps: Record<string, Edits> = {
+  'cas deletes a key only with deletion': {
+    'api/suite/conditions': {
+      "cas('a', 2, undefined)": "cas('a', 2, Symbol.for('balsa.deletion'))",
+      "cas('a', undefined, undefined)": "cas('a', undefined, Symbol.for('balsa.deletion'))",
+    },
+    'cluster/cluster.both.test': {
+      "'yours', undefined)": "'yours', Symbol.for('balsa.deletion'))",
+      "'mine', undefined)": "'mine', Symbol.for('balsa.deletion'))",
+    },
+    'cluster/limits/fixtures/huge-values': {
+      'cas(key, value, undefined)': "cas(key, value, Symbol.for('balsa.deletion'))",
+    },
+    'lab/test/pairs/leases': {
+      'name, undefined)': "name, Symbol.for('balsa.deletion'))",
+    },
+    'lab/test/pairs/locks': {
+      'name, undefined)': "name, Symbol.for('balsa.deletion'))",
+      'run, undefined)': "run, Symbol.for('balsa.deletion'))",
+    },
+    'releases/once-records.test': {
+      "cas('d', 4, undefined,": "cas('d', 4, Symbol.for('balsa.deletion'),",
+    },
+  },
+  'ttlMs and the amount of increment cannot be undefined': {
+    'api/suite/arguments': {
+      'ttlMs: undefined, keepTtl': 'keepTtl',
+    },
+  },
+  'keepTtl does not create a key': {
+    'api/suite/expiry': {
+      "await store.set('a', 1, { keepTtl: true });": "await store.set('a', 1);",
+    },
+    'api/suite/expired-keys': {
+      'store.set(key, 1, { keepTtl: true }).then(() => store.ttl(key)), Infinity':
+        'succeeds(store.set(key, 1, { keepTtl: true })), false',
+    },
+    'api/suite/order': {
+      '{ keepTtl: true }), () => at]':
+        '{ keepTtl: true }), (was) => (was === undefined ? was : at)]',
+    },
+  },
+  'the idempotency key of a transaction needs a fingerprint': {
+    'api/suite/once': {
+      "{ once: 'order' }": "{ once: { key: 'order', fingerprint: null } }",
+      'transaction(add, ': 'transaction(add, { once: { key: String(at), fingerprint: null } }, ',
+      "{ once: 't' }": "{ once: { key: 't', fingerprint: null } }",
+      "{ once: 'second' }": "{ once: { key: 'second', fingerprint: null } }",
+      "{ once: 'f' }": "{ once: { key: 'f', fingerprint: null } }",
+      'write(other, { once: name })': 'write(other, { once: { ...once, onRepeat: undefined } })',
+      '{ key: name, onRepeat':
+        "{ key: name, ...(name === 'transaction' && { fingerprint: 1 }), onRepeat",
+      'await call(key, key)':
+        "await call(key === 'transaction' ? { key, fingerprint: { amount: 10 } } : key, key)",
+    },
+    'cluster/limits/full-store.both.test': {
+      "count, { once: 'x',": "count, { once: { key: 'x', fingerprint: null },",
+    },
+    'etcd/guards.both.test': {
+      "{ once: 'a' }": "{ once: { key: 'a', fingerprint: null } }",
+    },
+    'lab/test/client-faults.both.test': {
+      '{ once: guest }': '{ once: { key: guest, fingerprint: null } }',
+    },
+    'lab/test/duplicate-writes.test': {
+      "{ once: 'transaction' }": "{ once: { key: 'transaction', fingerprint: null } }",
+    },
+    'releases/format-7-values.test': {
+      "{ once: 'transaction' }": "{ once: { key: 'transaction', fingerprint: null } }",
+    },
+    'releases/once-records.test': {
+      "{ once: 'two' }": "{ once: { key: 'two', fingerprint: null } }",
+    },
+  },
   'a range includes records only if it starts inside their prefix': wholeStoreEdits,
   'data directories have format 9': {
     'releases/stored-files.both.test': { ', 8, file)': ', 9, file)' },
@@ -88,6 +161,12 @@ export const upgradeSteps: Record<string, Edits> = {
 
 /** The titles of the tests that check the very behavior that has changed, by the reason. */
 export const exceptions: Record<string, string[]> = {
+  'a lost guarantee: keepTtl in a transaction created a permanent key': [
+    "*keepTtl and increment() take the transaction's earlier writes to the key into account*",
+  ],
+  'a dropped write: a transaction was recorded without a fingerprint': [
+    'each kind of write stores the same idempotency record as release 0.3.0*',
+  ],
   'a wrong result: a failed plain write on etcd could undo a later one': [
     'on etcd, a plain store.set() still takes a single Put request*',
   ],
