@@ -161,6 +161,19 @@ export const upgradeSteps: Record<string, Edits> = {
 
 /** The titles of the tests that check the very behavior that has changed, by the reason. */
 export const exceptions: Record<string, string[]> = {
+  'a wrong result: an instance came back without its class, and a URL or Temporal value as a string':
+    [
+      '*a result or fingerprint that * be stored faithfully is rejected before the commit*',
+      'a cached value has the same JSON as the original after a miss*',
+      'any mix of class instances and JSON data has the same JSON after it is copied',
+      'an instance with private fields and no toJSON is rejected and not cached',
+      'each caller gets a plain copy of a value that is too large to cache',
+      'the default codec rejects every Temporal type*',
+      'the JSON codec, a cache and a queue store Temporal values as ISO 8601 strings',
+    ],
+  'a guess by edit distance: port() ignored an object that did not resemble its options': [
+    'port() ignores the unrelated arguments that it receives as a callback',
+  ],
   'a lost guarantee: keepTtl in a transaction created a permanent key': [
     "*keepTtl and increment() take the transaction's earlier writes to the key into account*",
   ],
