@@ -5,7 +5,7 @@
  */
 import { type Expiry, finiteTtl } from '../call-options.js';
 import { anyKey, isOneKey, spanOf } from '../key-range.js';
-import type { KeySpan, Move, StoreOperation } from '../operation.js';
+import type { KeySpan, StoreOperation } from '../operation.js';
 import { amountIn } from '../option-fields.js';
 import type { IncrementArguments, StoreEntry, WriteResult } from '../store.js';
 import { bytesOfWrite } from '../write-limits.js';
@@ -79,7 +79,7 @@ export function checkOf(key: Uint8Array, revision: number | undefined): StoreOpe
   return revision === undefined ? [] : [{ kind: 'check', key, revision }];
 }
 
-/** Returns the keys and range that a write changes, and the size of its values. */
+/** Returns the keys that a write changes, a range around its ranges, and the size of its values. */
 export function footprintOf({ operations }: Write): {
   keys: Uint8Array[];
   range: KeySpan | undefined;
@@ -92,14 +92,16 @@ export function footprintOf({ operations }: Write): {
     bytes += bytesOfWrite(one);
     if (one.kind === 'set' || one.kind === 'increment' || one.kind === 'expire') keys.push(one.key);
     else if (one.kind === 'delete' && isOneKey(one.span)) keys.push(one.span.start);
-    else if (one.kind === 'delete') range = one.span;
-    else if (one.kind === 'move') range = spanAround(one);
+    else if (one.kind === 'delete') range = hullOf(range, one.span);
+    else if (one.kind === 'move')
+      range = hullOf(spanOf({ prefix: one.from }, anyKey), spanOf({ prefix: one.to }, anyKey));
   }
   return { keys, range, bytes };
 }
 
-/** Returns the smallest span that covers both prefixes of a move. */
-function spanAround({ from, to }: Move): KeySpan {
-  const [start, last] = Buffer.compare(from, to) < 0 ? [from, to] : [to, from];
-  return { start, end: spanOf({ prefix: last }, anyKey).end };
+/** Returns the smallest span that covers both. */
+function hullOf(a: KeySpan | undefined, b: KeySpan): KeySpan {
+  if (a === undefined) return b;
+  const start = Buffer.compare(a.start, b.start) < 0 ? a.start : b.start;
+  return { start, end: a.end && b.end && (Buffer.compare(a.end, b.end) > 0 ? a.end : b.end) };
 }

@@ -97,6 +97,22 @@ export function testTransactionMethods(fact: Fact, longFact: Fact): void {
     },
   );
 
+  fact(
+    'a commit that deletes several ranges follows earlier writes to each',
+    async (t, { store }) => {
+      for (const early of ['a/1', 'c/1']) {
+        const writes = [1, 2, 3].map((value) => store.set(early, value));
+
+        await store.transaction((tx) => {
+          for (const prefix of ['a/', 'c/']) tx.delete({ prefix });
+        });
+
+        await Promise.all(writes);
+        t.false(await store.has(early), early);
+      }
+    },
+  );
+
   fact('an invalid call on tx changes nothing, even if it is caught', async (t, { store }) => {
     await store.set('a', 1);
     const invalid = [
