@@ -110,7 +110,7 @@ function writePart(out: ByteWriter, json: unknown, walk: Walk): void {
   else if (walk.parents.includes(json)) {
     throw new TypeError('JSON cannot represent a circular structure');
   } else if (Array.isArray(json)) {
-    if (Object.getPrototypeOf(json) !== Array.prototype) rejectLoss(json, walk);
+    if (json.constructor !== Array) rejectLoss(json, walk);
     writeElements(out, json, walk);
   } else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, walk);
   else writeInstance(out, json, walk);
