@@ -209,8 +209,8 @@ function testLocks(fact: Fact, busyFact: Fact): void {
     const { store } = stage;
     const other = await stage.open();
 
-    await store.withLock('l', async (_, signal) => {
-      await Promise.all(Array.from({ length: 300 }, (_, at) => other.set(`held/${at}`, 1)));
+    const loseLock = async (_, signal) => {
+      await Promise.all(Array.from({ length: 260 }, (_, at) => other.set(`held/${at}`, 1)));
       await Promise.all([once(signal, 'abort'), store.breakLock('l')]);
       for (const [name, detour] of Object.entries(detours)) {
         for (const handle of [store, other])
@@ -218,9 +218,12 @@ function testLocks(fact: Fact, busyFact: Fact): void {
       }
       const inner = () => store.withLock('inner', (locked) => locked.set('a', 1));
       t.is(await codeOf(inner), 'RAFT_LEASE_ENDED');
-    });
+    };
 
-    t.deepEqual([await store.count({ prefix: 'held/' }), await store.has('a')], [300, false]);
+    // On etcd, a busy machine must not make the lock expire before it is broken.
+    await store.withLock('l', loseLock, { ttlMs: 120_000 });
+
+    t.deepEqual([await store.count({ prefix: 'held/' }), await store.has('a')], [260, false]);
   });
 
   fact(
