@@ -5,6 +5,7 @@
  * A worker claims (takes ownership of) jobs under a lease, and runs up to `concurrency` of them,
  * one in each slot. `job.finish()` commits the handler's writes together with the job's completion.
  */
+import { outside } from '../../../src/api/call-context.js';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
@@ -154,7 +155,7 @@ test('worker.close() waits for running jobs, and puts claimed jobs that have not
     const worker = queue.work(
       async (job) => {
         seen.push(job.data);
-        closed.open(Promise.all([worker.close(), worker.close()]));
+        closed.open(outside(() => Promise.all([worker.close(), worker.close()])));
         await sleep(500);
         seen.push(job.signal.aborted);
       },

@@ -3,6 +3,7 @@
  * on any release.
  */
 import { promisify } from 'node:util';
+import { outside } from '../../../src/api/call-context.js';
 import { until } from '../../support/until.js';
 
 const ttlMs = 3_600_000;
@@ -87,7 +88,7 @@ async function finishing(queue, options, code): Promise<void> {
   await queue.add(0, options);
   await new Promise((resolve, reject) => {
     const worker = queue.work((job) => {
-      const closed = worker.close();
+      const closed = outside(() => worker.close());
       const finished = job.finish((tx) => code(tx, job));
       closed.then(() => finished).then(resolve, reject);
       return finished;
@@ -145,7 +146,7 @@ for (const [what, code] of Object.entries(codes)) {
     await queue.add(0, { backoffMs: 0 });
     await new Promise((resolve) => {
       const worker = queue.work(({ attempt }) => {
-        if (attempt === 2) resolve(worker.close());
+        if (attempt === 2) resolve(outside(() => worker.close()));
         throw new Error('not yet');
       });
     });

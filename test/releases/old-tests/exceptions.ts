@@ -3,6 +3,7 @@
  * package. Only changes that docs/compatibility.md allows justify an entry. Empty the three lists
  * after each release.
  */
+import { callContextEdits } from './call-context-edits.js';
 import { wholeStoreEdits } from './whole-store-edits.js';
 
 /** The replacements in each compiled file. A file is named below test/, without its extension. */
@@ -95,6 +96,7 @@ export const upgradeSteps: Record<string, Edits> = {
     },
   },
   'a range includes records only if it starts inside their prefix': wholeStoreEdits,
+  'a call inside a transaction uses tx or outside()': callContextEdits,
   'data directories have format 9': {
     'releases/stored-files.both.test': { ', 8, file)': ', 9, file)' },
   },
@@ -200,6 +202,27 @@ export const exceptions: Record<string, string[]> = {
     'rate limiters with different windows need no namespace*',
     'disposing of a driver or closing a database frees the default namespace',
     'a second driver for the same dataDir is rejected*',
+  ],
+  'a guess from stack traces: a read on the store joined the transaction around it': [
+    '*transactions that read through the store instead of tx*',
+    '*a transaction is retried if what it read with store.*',
+    '*during a flood of other reads, a transaction still detects*',
+    '*shortly after a flood of other reads, nested reads are checked*',
+  ],
+  'a guess from stack traces: a call was neither refused nor fenced unless it was awaited': [
+    '*unawaited store writes inside a transaction run in order*',
+    '*an unawaited or concurrent withLock() for a held lock waits*',
+    '*losing a lock does not affect background writes*',
+    '*add() without tx inside a transaction is rejected only if the callback awaits it*',
+  ],
+  'a guess from stack traces: a transaction survived a failed call with tx that it awaited': [
+    '*a failed add() fails its transaction, unless the callback awaits it*',
+    'an add() that times out inside a transaction adds no job when the transaction commits',
+  ],
+  'a guess from counting microtasks: a commit waited for reads without an await': [
+    '*a commit waits for reads that the callback did not await*',
+    '*a commit waits for an unawaited read*',
+    '*concurrent commits each wait for their own unawaited reads*',
   ],
   "a new name: the old release's manual and source lack RAFT_CLOCK_SKEW": [
     'every error code has a heading in docs/errors.md*',
