@@ -13,6 +13,8 @@ const copies = new URL('../../mutation/', import.meta.url);
 
 /** Folders that the simulator does not need, which are not copied. */
 const unused = ['cli'];
+/** The one file in them that the generated programs need, to read a whole store. */
+const allKeys = 'cli/commands/store/all-keys.js';
 
 /**
  * Returns the path of the mutant's simulation below test/, if it is not part of src/. That file is
@@ -57,6 +59,7 @@ export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDis
       filter: (path) => !/(?:\.d\.ts|\.map|adapters)$/.test(path),
     });
   }
+  await cp(new URL(allKeys, sources), new URL(allKeys, root));
   const seedsTest = seedsTestOf(mutant);
   if (seedsTest) await copyTest(seedsTest, root);
   for (const [file, text] of await editedFiles(mutant)) await writeFile(new URL(file, root), text);
