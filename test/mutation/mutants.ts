@@ -5,6 +5,7 @@
 
 import { bounds } from './bugs/bounds.js';
 import { cache } from './bugs/cache.js';
+import { callContext } from './bugs/call-context.js';
 import { clients } from './bugs/clients.js';
 import { coordinator } from './bugs/coordinator.js';
 import { directories } from './bugs/directories.js';
@@ -48,6 +49,7 @@ export const mutants: readonly Mutant[] = [
   ...cache,
   ...etcd,
   ...network,
+  ...callContext,
 ];
 
 /** Returns one shard of a list: `'2/4'` is the second of four. Throws if `shard` is invalid. */
