@@ -82,22 +82,20 @@ for (const exactlyOnce of [false, true]) {
 }
 
 withEtcd(
-  'keepTtl stays correct if keys are deleted and created between the attempts of a write',
+  'keepTtl writes nothing if one of its keys is deleted while the write is in flight',
   async (t) => {
     const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
-    await other.set('old', 0, long);
-    void relay.next(/Txn/, (exchange) => exchange.pass());
+    await other.setMany(Object.entries({ gone: 0, kept: 0 }), long);
     void relay.next(/Txn/, async (exchange) => {
       const pass = await exchange.delay();
-      await other.atomic().delete('old').set('new', 0, long).commit();
+      await other.delete('gone');
       pass();
     });
 
-    await store.setMany(Object.entries({ old: 1, new: 1 }), { keepTtl: true });
+    const result = await store.setMany(Object.entries({ gone: 1, kept: 1 }), { keepTtl: true });
 
-    t.deepEqual(await store.getMany(['old', 'new']), [1, 1]);
-    t.is(await store.ttl('old'), Infinity);
-    t.true((await store.ttl('new')) < Infinity);
+    t.false(result.succeeded);
+    t.deepEqual(await store.getMany(['gone', 'kept']), [undefined, 0]);
   },
 );
 

@@ -176,7 +176,8 @@ export const exceptions: Record<string, string[]> = {
   'a guess by edit distance: port() ignored an object that did not resemble its options': [
     'port() ignores the unrelated arguments that it receives as a callback',
   ],
-  'a lost guarantee: keepTtl in a transaction created a permanent key': [
+  'a lost guarantee: keepTtl created a permanent key': [
+    'keepTtl stays correct if keys are deleted and created between the attempts of a write*',
     "*keepTtl and increment() take the transaction's earlier writes to the key into account*",
   ],
   'a dropped write: a transaction was recorded without a fingerprint': [
