@@ -327,8 +327,8 @@ onEtcd(
         ? { succeeded: true, responses: [] }
         : undefined;
 
-    await store.set('a', new Uint8Array(600_000), { keepTtl: true });
+    const { succeeded } = await store.set('a', new Uint8Array(600_000), { keepTtl: true });
 
-    t.like(await store.entry('a'), { version: 1, leaseId: undefined });
+    t.false(succeeded);
   },
 );

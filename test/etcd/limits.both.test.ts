@@ -49,7 +49,7 @@ soakWithEtcd(
     for (const [name, write] of Object.entries(writes)) {
       const limits = [
         [plain, 128, {}],
-        [patient, 125, { once: name, lock }],
+        [patient, 125, { once: { key: name, fingerprint: 1 }, lock }],
       ] as const;
       for (const [store, count, options] of limits) {
         t.is(await codeOf(() => write(store, keysOf(count + 1), options)), 'RAFT_INVALID_OPTION');

@@ -177,6 +177,7 @@ export const exceptions: Record<string, string[]> = {
     'port() ignores the unrelated arguments that it receives as a callback',
   ],
   'a lost guarantee: keepTtl created a permanent key': [
+    "a large write's check for expired keys is not answered from an outdated state*",
     'keepTtl stays correct if keys are deleted and created between the attempts of a write*',
     "*keepTtl and increment() take the transaction's earlier writes to the key into account*",
   ],
