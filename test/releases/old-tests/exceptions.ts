@@ -79,6 +79,7 @@ export const upgradeSteps: Record<string, Edits> = {
     'cluster/limits/full-store.both.test': {
       "count, { once: 'x',": "count, { once: { key: 'x', fingerprint: null },",
     },
+    'etcd/limits.both.test': { 'once: name,': 'once: { key: name, fingerprint: 1 },' },
     'etcd/guards.both.test': {
       "{ once: 'a' }": "{ once: { key: 'a', fingerprint: null } }",
     },
