@@ -5,9 +5,10 @@
  * A worker claims (takes ownership of) jobs under a lease, and runs up to `concurrency` of them,
  * one in each slot. `job.finish()` commits the handler's writes together with the job's completion.
  */
-import { outside } from '../../../src/api/call-context.js';
+
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { outside } from '../../../src/api/call-context.js';
 import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
 import { test } from '../../support/soak.js';
 import { codeOf, drainedSoon, gate, none, untilAbort, virtually } from './helpers.js';

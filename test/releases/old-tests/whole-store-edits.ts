@@ -23,6 +23,7 @@ const polling = {
 };
 
 export const wholeStoreEdits: Record<string, Record<string, string>> = {
+  'features/adapters/timeouts.test': { "prefix: 'keyv' }": "prefix: 'keyv/' }" },
   'cli/store/guards.test': {
     "'--gt', 'a']": "'--gt', 'balsa-queue/']",
     "'--lt', 'balsa-d']": "'--prefix', 'balsa-cache/']",
