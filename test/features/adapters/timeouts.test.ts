@@ -196,7 +196,7 @@ test.serial(
       const outcome = await outcomeOf(keyv.setMany(entries));
       await sleep(5_000);
 
-      t.deepEqual([outcome, await store.count({ prefix: 'keyv' })], ['RAFT_TIMEOUT unknown', 18]);
+      t.deepEqual([outcome, await store.count({ prefix: 'keyv/' })], ['RAFT_TIMEOUT unknown', 18]);
     });
   },
 );
