@@ -29,7 +29,6 @@ import {
   optionError,
 } from '../base/options/options.js';
 import { keyText } from '../protocol/key-text.js';
-import { warnIfLevelKey } from '../protocol/level-keys.js';
 import { afterPrefix } from '../protocol/prefix.js';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
 import type { KeySpan } from './operation.js';
@@ -43,7 +42,6 @@ const keyBytesMaxDefault = 1_024;
 /** Validates a key and returns its bytes. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
 export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
   const bytes = bytesOf(key, options);
-  if (options !== anyKey) warnIfLevelKey(key);
   if (bytes.length > 0 || options.hasEmptyKey) return bytes;
   const { name = 'key' } = options;
   throw optionError(

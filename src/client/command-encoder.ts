@@ -9,7 +9,6 @@ import { type Codec, codecs } from '../api/codec.js';
 import { type KeyOptions, keyBytes } from '../api/key-range.js';
 import type { Key } from '../api/store.js';
 import type { WriteLimits } from '../api/write-limits.js';
-import { warnIfLevelKey } from '../protocol/level-keys.js';
 import { isWellFormed } from '../protocol/text.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 
@@ -21,9 +20,7 @@ export function encodableKey(key: Key, options: KeyOptions): Key {
   // No key size limit exceeds 0xffff, so a longer key goes to `keyBytes`, which rejects it without
   // scanning it.
   const isPlain = typeof key === 'string' && key.length <= 0xffff && isWellFormed(key);
-  if (!isPlain) return keyBytes(key, options);
-  warnIfLevelKey(key);
-  return key;
+  return isPlain ? key : keyBytes(key, options);
 }
 
 export class CommandEncoder {

@@ -29,6 +29,7 @@ import { mayAffect } from '../api/call-context.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import { watchedSpanOf } from '../api/key-range.js';
+import { checkSettable } from '../api/level-keys.js';
 import type { Page, PageQuery } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
 import type * as api from '../api/store.js';
@@ -292,7 +293,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
     try {
       checkValue(value);
       const own = this.#encoder.value(value);
-      return writes.add(this.#batchOptions.defaultsOf(writes), op.set, this.#encoder.key(key), own);
+      const ownKey = this.#encoder.key(key);
+      checkSettable(ownKey);
+      return writes.add(this.#batchOptions.defaultsOf(writes), op.set, ownKey, own);
     } catch (error) {
       return rejectSoon(error);
     }

@@ -1,10 +1,8 @@
 /**
- * Tests that what the real queue, cache and adapters store stays out of the application's ranges,
- * and that an application is warned if its own keys are under the prefix of the Level adapter.
+ * Tests that what the real queue, cache and adapters store stays out of the application's ranges.
  * `test/api/suite/records.ts` tests the ranges themselves on every kind of store.
  */
 
-import { simulate } from '../../src/lab/test/simulate.js';
 import test from 'ava';
 import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.js';
 import { SessionStore } from '../../src/features/adapters/express-session.js';
@@ -14,16 +12,13 @@ import balsaDriver from '../../src/features/adapters/unstorage/index.js';
 import { openCache } from '../../src/features/cache/index.js';
 import { openQueue } from '../../src/features/queue/index.js';
 import { createCluster } from '../../src/index.js';
+import { simulate } from '../../src/lab/test/simulate.js';
 import { reservedPrefixes } from '../../src/protocol/reserved-keys.js';
 import { scannedKeyCount } from '../../src/state-machine/queries/range-read.js';
 import { countAll } from '../support/whole-store.js';
 
 const namespace = 'site';
 const options = { size: 1, threads: 0 };
-
-const warnings: string[] = [];
-process.removeAllListeners('warning');
-process.on('warning', ({ code }) => warnings.push(code));
 
 test.serial('a range neither lists nor deletes jobs, cached values or adapter data', async (t) => {
   await using store = await createCluster(options);
@@ -50,21 +45,23 @@ test.serial('a range neither lists nor deletes jobs, cached values or adapter da
   t.like(await queue.counts(), { waiting: 1 });
   t.deepEqual([await cache.get('k'), ...(await level.getMany(['b']))], ['v', 'v']);
   t.deepEqual(await level.keys().all(), ['b']);
-  t.deepEqual(warnings, []);
 });
 
-test.serial("an application's key under level/ is readable, and causes one warning", async (t) => {
-  await using store = await createCluster(options);
-  await store.set('levels/1', 1);
-  await store.count();
-  t.deepEqual(warnings, []);
+test.serial(
+  'only a Level database writes under level/, also if its calls are delayed',
+  async (t) => {
+    await simulate({ seeds: 3 }, async ({ cluster: store }) => {
+      const level = new BalsaLevel(store, { namespace, timeoutMs: 600_000 });
+      await level.open();
+      const refused = store.set(`level/${namespace}/a`, 'own').catch(({ code }) => code);
+      const written = [level.put('a', 'v'), level.batch().put('b', 'v').del('c').write()];
 
-  await store.set('level/1', 1);
-  await store.set('level/2', 1, { ifAbsent: true });
-
-  t.deepEqual(await Array.fromAsync(store.keys({ prefix: 'level/' })), ['level/1', 'level/2']);
-  t.deepEqual(warnings, ['BALSA_RESERVED_PREFIX']);
-});
+      t.is(await refused, 'RAFT_INVALID_OPTION');
+      for (const { reason } of (await Promise.allSettled(written)) as PromiseRejectedResult[])
+        t.not(reason?.code, 'RAFT_INVALID_OPTION');
+    });
+  },
+);
 
 test.serial('a range does not scan the records that it skips', async (t) => {
   await simulate({ seed: 1, faults: [] }, async ({ cluster: store }) => {

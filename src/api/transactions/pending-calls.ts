@@ -11,7 +11,7 @@
  * the order of their calls, and each only after all code that can run has run.
  */
 import { optionError } from '../../base/options/options.js';
-import { activitiesIn, currentScope, Scope } from '../../base/runtime/scope.js';
+import { activitiesIn, currentScope, inNewScope } from '../../base/runtime/scope.js';
 import { microtasksDrained } from '../../base/time/microtasks.js';
 import type { Activity } from '../call-context.js';
 
@@ -99,13 +99,8 @@ export class PendingCalls {
 }
 
 /** Runs balsa's own work for a transaction. It may use the store, and awaits its reads itself. */
-export async function asJoined<T>(call: () => Promise<T>): Promise<T> {
-  const scope = new Scope<Activity>({ kind: 'joined' }, undefined);
-  try {
-    return await scope.run(call, undefined);
-  } finally {
-    scope.end();
-  }
+export function asJoined<T>(call: () => Promise<T>): Promise<T> {
+  return inNewScope<Activity, T>({ kind: 'joined' }, call);
 }
 
 function missingAwait(): Error {

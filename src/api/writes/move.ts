@@ -13,6 +13,7 @@ import {
 import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.js';
 import type { Codec } from '../codec.js';
 import { type KeyOptions, keyBytes, keyText } from '../key-range.js';
+import { checkMoveTarget } from '../level-keys.js';
 import type { Move, StoreOperation } from '../operation.js';
 import type { Value } from '../store.js';
 
@@ -29,6 +30,7 @@ export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOpti
   const { prefix, limit } = checkOption(head, 'range', range);
   const from = prefixOf(prefix, { name: 'prefix', keyBytesMax });
   const to = prefixOf(target, { name: 'to', keyBytesMax });
+  checkMoveTarget(to);
   if (overlap(from, to)) {
     throw optionError(
       'move',

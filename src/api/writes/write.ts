@@ -5,6 +5,7 @@
  */
 import { type Expiry, finiteTtl } from '../call-options.js';
 import { anyKey, isOneKey, spanOf } from '../key-range.js';
+import { checkSettable } from '../level-keys.js';
 import type { KeySpan, StoreOperation } from '../operation.js';
 import { amountIn } from '../option-fields.js';
 import type { IncrementArguments, StoreEntry, WriteResult } from '../store.js';
@@ -62,6 +63,7 @@ export function recordsFailure(method: WriteMethod): boolean {
 }
 
 export function setOf(key: Uint8Array, value: Uint8Array, expiry: Expiry): StoreOperation {
+  checkSettable(key);
   const { ttlMs, leaseId, keepTtl } = expiry;
   return { kind: 'set', key, value, ttlMs: finiteTtl(ttlMs), leaseId, keepTtl };
 }
@@ -71,6 +73,7 @@ export function incrementOf(
   args: IncrementArguments<unknown>,
   { ttlMs }: Pick<Expiry, 'ttlMs'>,
 ): Extract<StoreOperation, { readonly kind: 'increment' }> {
+  checkSettable(key);
   return { kind: 'increment', key, by: amountIn(args), ttlMs: finiteTtl(ttlMs) };
 }
 

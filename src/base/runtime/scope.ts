@@ -71,6 +71,19 @@ export function unscoped<T>(code: () => T): T {
   return runInScope(undefined, code);
 }
 
+/** Runs `code` in a scope that has no parent, and ends the scope when its result has settled. */
+export async function inNewScope<Activity extends object, T>(
+  activity: Activity,
+  code: () => Promise<T> | T,
+): Promise<T> {
+  const scope = new Scope(activity, undefined);
+  try {
+    return await scope.run(code, undefined);
+  } finally {
+    scope.end();
+  }
+}
+
 function firstOpen(scope: Scope | undefined): Scope | undefined {
   let open = scope;
   while (open !== undefined && open.activity === undefined) open = open.parent;

@@ -3,7 +3,9 @@
  * `../suite.ts` runs these tests on every kind of store.
  */
 
+import { deletion } from '../../../src/api/basic-store.js';
 import { outside } from '../../../src/api/call-context.js';
+import { asRecordWriter } from '../../../src/api/level-keys.js';
 import type { Key, KeyRange, Store, Transaction } from '../../../src/api/store.js';
 import { all, type Fact, inShort, type Stage, until } from './stage.js';
 
@@ -26,9 +28,11 @@ async function fill(store: Store): Promise<number> {
 
 /** Sets the keys in one revision, and returns it. */
 async function setAll(store: Store, keys: readonly Key[], value: number): Promise<number> {
-  const write = store.atomic();
-  for (const key of keys) write.set(key, value);
-  return (await write.commit()).revision;
+  return await asRecordWriter(async () => {
+    const write = store.atomic();
+    for (const key of keys) write.set(key, value);
+    return (await write.commit()).revision;
+  });
 }
 
 async function recordsIn(store: Store): Promise<number> {
@@ -46,6 +50,7 @@ export function testRecords(register: Fact): void {
   testReads(fact);
   testWrites(fact);
   testTransactions(fact);
+  testLevelKeys(fact);
 }
 
 function testReads(fact: Fact): void {
@@ -217,4 +222,68 @@ function testTransactions(fact: Fact): void {
       t.is(await runsOf(stage, read, (other) => other.set('keyv1', 1)), 2);
     }
   });
+}
+
+function testLevelKeys(fact: Fact): void {
+  const refused = { code: 'RAFT_INVALID_OPTION', message: /'level\/' is reserved/ };
+
+  fact('the application cannot set a key under level/', async (t, { store }) => {
+    const { revision } = await store.set('stage/3', 1);
+    for (const key of ['level/3', 'level/n/1', Buffer.from('level/3')]) {
+      const writes = [
+        () => store.set(key, 2),
+        () => store.set(key, 2, { ttlMs: 60_000 }),
+        () => store.setMany([key, 'a'].map((one) => [one, 2])),
+        () => store.increment(key),
+        () => store.cas(key, undefined, 2),
+        () => store.atomic().set('a', 2).set(key, 2).commit(),
+        () => store.atomic().increment(key).commit(),
+        () => store.transaction((tx) => tx.set(key, 2)),
+        () => store.transaction((tx) => tx.setMany([[key, 2]])),
+        () => store.transaction((tx) => tx.increment(key)),
+      ];
+      for (const write of writes) await t.throwsAsync(write, refused, `${write}`);
+    }
+    for (const to of ['level/', 'level/old/', 'level']) {
+      await t.throwsAsync(store.atomic().move({ prefix: 'stage', limit: 1 }, to).commit(), refused);
+    }
+    await t.throwsAsync(
+      store.withLock('game', (locked) => locked.set('level/3', 2)),
+      refused,
+    );
+    t.deepEqual(await store.getMany(['a', 'level/3', 'level/n/1']), [1, undefined, 1]);
+    t.like(await store.entry('stage/3'), { revision });
+    await store.setMany(['level', 'level3', 'a/level/3'].map((key) => [key, 1]));
+  });
+
+  fact(
+    'keys under level/ can be read, deleted, and renamed as the error says',
+    async (t, { store }) => {
+      await store.delete({ prefix: 'level' });
+      await store.delete({ prefix: 'level/' });
+      const names = Array.from({ length: 70 }, (_, at) => `${at + 10}/map`);
+      await setAll(
+        store,
+        [...names, 'a', 'b', 'c'].map((name) => `level/${name}`),
+        1,
+      );
+      t.true(await store.expire('level/10/map', 600_000));
+      t.like(await store.delete('level/a'), { deleted: 1 });
+      t.like(await store.cas('level/b', 1, deletion), { succeeded: true });
+      await store.transaction((tx) => tx.delete('level/c'));
+      t.is(await store.count({ prefix: 'level/' }), names.length);
+
+      const { message } = await t.throwsAsync(store.set('level/3', 1), refused);
+      await new Function('store', `return (async () => { ${message.split('\n').at(-1)} })()`)(
+        store,
+      );
+
+      t.is(await store.count({ prefix: 'level/' }), 0);
+      t.deepEqual(
+        await all(store.keys({ prefix: 'level' })),
+        names.map((name) => `levels/${name}`),
+      );
+      t.true(((await store.ttl('levels/10/map')) as number) <= 600_000);
+    },
+  );
 }

@@ -37,6 +37,7 @@ test.serial('internal keys change only with --allow-internal, even in a range @s
   const count = await countAll(cluster);
   const cases = [
     [['set', job, '1'], /"balsa queue"/],
+    [['set', 'level/n/1', '1'], /reserved for balsa\/level/],
     [['delete', job], /"balsa queue"/],
     [['delete', '--prefix', 'balsa-queue/v1/mails/'], /"balsa queue"/],
     [['delete', '--gt', 'balsa-queue/'], /"balsa queue"/],
@@ -58,6 +59,7 @@ test.serial('internal keys change only with --allow-internal, even in a range @s
   }
   t.deepEqual(await Readable.from(allKeys(cluster)).toArray(), ['a']);
   t.like(await place.run('delete', '--prefix', 'b'), { exitCode: 0, stdout: '0\n' });
+  t.like(await place.run('set', 'level/n/1', '1', '--allow-internal'), { exitCode: 0 });
 });
 
 test.serial(

@@ -12,6 +12,7 @@
  */
 
 import { anyKey, keyBytes } from '../../../api/key-range.js';
+import { asRecordWriter } from '../../../api/level-keys.js';
 import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
 import { optionError } from '../../../base/options/options.js';
@@ -267,7 +268,7 @@ class BatchWriter {
     if (batch.length === 0) return;
     this.#batch = [];
     this.#batchBytes = 0;
-    const sending = this.#write(batch)
+    const sending = asRecordWriter(() => this.#write(batch))
       .catch((error: unknown) => {
         this.#failure ??= error;
       })
@@ -283,7 +284,6 @@ class BatchWriter {
       if (wanted && leftMs !== 0) {
         const ttlMs = leftMs === undefined ? {} : { ttlMs: Math.ceil(leftMs) };
         const isOfOnce = wanted.key.startsWith(onceRange.prefix);
-        // As bytes, a key of the Level adapter does not cause a warning (`level-keys.ts`).
         const key = bytesOf(wanted.key);
         if (!this.#mayReplace && !isOfOnce) atomic.check({ key, revision: 0 });
         atomic.set(key, wanted.value, ttlMs);

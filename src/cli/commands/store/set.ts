@@ -6,6 +6,7 @@
 
 import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
+import { asRecordWriter } from '../../../api/level-keys.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
 import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -106,10 +107,11 @@ async function run(
   const { ttlMs, ifRevision, ifAbsent } = flags;
   const keepTtl = ttlMs === undefined && !flags.persist && !ifAbsent && ifRevision !== 0;
   const conditions = { ...(ttlMs && { ttlMs }), ...(ifRevision !== undefined && { ifRevision }) };
-  const writing =
+  const write = () =>
     keepTtl && ifRevision === undefined
       ? overwrite(target.store, [key, value], { signal })
       : target.store.set(key, value, { ...conditions, keepTtl, ifAbsent, signal });
+  const writing = flags.allowInternal ? asRecordWriter(write) : write();
   const { succeeded, revision, entry } = await warnIfOutcomeUnknown(writing, { stderr, signal });
   if (succeeded) {
     stdout.write(`${revision}\n`);

@@ -14,7 +14,6 @@ import type { SizeLimits } from '../../../api/write-limits.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import { plainBytesOf } from '../../../protocol/bytes.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
-import { noteLevelPrefix } from '../../../protocol/level-keys.js';
 import type { OpenedStore } from '../namespace.js';
 
 /** Level's range options. */
@@ -51,7 +50,6 @@ export class LevelSpace {
     this.limits = limits;
     this.#codec = codec;
     this.#prefix = Buffer.from(prefix);
-    noteLevelPrefix(prefix);
     // The prefix ends with a slash, and 0 is the next character.
     this.#end = Buffer.from(`${prefix.slice(0, -1)}0`);
   }

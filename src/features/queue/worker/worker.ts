@@ -26,7 +26,7 @@ import { type Activity, enclosing } from '../../../api/call-context.js';
 import { orRejected } from '../../../api/store-errors.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import { checkOptions, optionError } from '../../../base/options/options.js';
-import { Scope, unscoped } from '../../../base/runtime/scope.js';
+import { inNewScope, unscoped } from '../../../base/runtime/scope.js';
 import { CallDeadline } from '../../../base/time/call-deadline.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { timedOut } from '../../../base/time/waiting.js';
@@ -258,14 +258,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 function inOwnContext(handler: JobHandler, worker: object): JobHandler {
   const origin = new AsyncResource('BalsaWorker');
   const activity: Activity = { kind: 'handler', worker };
-  const run: JobHandler = async (job) => {
-    const scope = new Scope(activity, undefined);
-    try {
-      return await scope.run(handler, job);
-    } finally {
-      scope.end();
-    }
-  };
+  const run: JobHandler = (job) => inNewScope(activity, () => handler(job));
   return (job) =>
     origin.runInAsyncScope(() =>
       new AsyncResource('BalsaJob').runInAsyncScope(run, undefined, job),
