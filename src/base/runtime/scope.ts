@@ -36,8 +36,9 @@ export class Scope<Activity extends object = object> {
     thread.open += 1;
   }
 
-  run<Given, T>(code: (given: Given) => T, given: Given): T {
-    return thread.storage.run(this, code, given);
+  /** If `code` returns a lazy query, which starts when it is awaited, that runs in the scope too. */
+  run<Given, T>(code: (given: Given) => T, given: Given): Promise<Awaited<T>> {
+    return thread.storage.run(this, () => Promise.resolve(code(given)));
   }
 
   end(): void {
