@@ -14,7 +14,7 @@ import { onTextStores } from './adapters/stores.js';
 import { codeOf, drained, gate, none } from './queue/helpers.js';
 
 const refused = 'RAFT_INVALID_OPTION';
-const cacheOptions = { bytesMax: 2 ** 20 };
+const cacheOptions = { bytesMax: 2 ** 20, storeWaitMs: hangMs };
 const soon = () => ({ signal: AbortSignal.timeout(hangMs) });
 
 onTextStores(
@@ -157,4 +157,37 @@ onTextStores('a load that depends on itself is refused', async (t, store) => {
       name,
     );
   }
+});
+
+onTextStores('a lazy query that a callback returns runs inside that callback', async (t, store) => {
+  /** Starts only when it is awaited, like the query of an ORM. */
+  const lazy = (start: () => Promise<unknown>) =>
+    // biome-ignore lint/suspicious/noThenProperty: the thenable is what is tested
+    ({ then: (resolve, reject) => start().then(resolve, reject) }) as Promise<unknown>;
+  const cache = openCache(store, 'lazy', cacheOptions);
+  const writeWithoutLock = () => store.breakLock('lazy').then(() => store.set('a', 1));
+
+  t.is(await codeOf(store.transaction(() => lazy(() => store.set('a', 1)))), refused);
+  t.is(await codeOf(store.withLock('lazy', () => lazy(writeWithoutLock))), 'RAFT_LEASE_ENDED');
+  const loadAgain = () => cache.getOrLoad('a', () => 1, soon());
+  t.is(await codeOf(cache.getOrLoad('a', () => lazy(loadAgain))), refused);
+  t.false(await store.has('a'));
+});
+
+onTextStores("a load that loses its caller's lock fails no other caller", async (t, store) => {
+  const cache = openCache(store, 'fenced', cacheOptions);
+  const [started, lost] = [gate(), gate()];
+  const load = async () => {
+    started.open();
+    await lost;
+    return await store.increment('loads');
+  };
+
+  const holder = codeOf(store.withLock('fenced', () => cache.getOrLoad('a', load)));
+  await started;
+  const other = cache.getOrLoad('a', load, soon());
+  await store.breakLock('fenced');
+  lost.open();
+
+  t.deepEqual(await Promise.all([holder, other]), ['RAFT_LEASE_ENDED', 1]);
 });

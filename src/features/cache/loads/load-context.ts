@@ -8,12 +8,15 @@
  * obtained earlier, the result is private too if the transaction has written anything, or if its
  * reads may be out of date. If `load` did not use `tx` and the transaction's writes later commit
  * unchanged, the result can still be cached.
+ *
+ * Inside `withLock`, an error of the store is private, because the caller's lock may be its cause.
  */
 
 import { type Activity, enclosing, type Load } from '../../../api/call-context.js';
 import type { Value } from '../../../api/store.js';
 import { isSameStore } from '../../../api/store-info.js';
 import type { TransactionRun } from '../../../api/transactions/run.js';
+import { isRaftError } from '../../../base/errors.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import { activitiesIn, Scope } from '../../../base/runtime/scope.js';
 import type { CacheSpace } from '../format/space.js';
@@ -50,12 +53,14 @@ export class LoadContext {
   readonly #runs: TransactionRun[] = [];
   /** The enclosing loads that are inside all of those transactions. */
   readonly #loads: Load[] = [];
+  #isInLock = false;
 
   constructor(space: CacheSpace, caller: Scope | undefined) {
     this.#space = space;
     this.#caller = caller;
     for (const one of activitiesIn<Activity<TransactionRun>>(caller)) {
       if (one.kind === 'transaction') this.#runs.push(one.run);
+      if (one.kind === 'lock') this.#isInLock = true;
       if (one.kind === 'load' && this.#runs.length === 0) this.#loads.push(one);
     }
   }
@@ -87,6 +92,7 @@ export class LoadContext {
     }
     scope.end();
     let isPrivate = own.hasUsedTransaction || this.#reads !== reads;
+    isPrivate ||= this.#isInLock && isRaftError(failure?.reason);
     const validated = isPrivate || failure ? undefined : this.#validatedByCommit();
     for (const run of this.#runs) isPrivate ||= !(await run.isCurrent().catch(() => false));
     if (isPrivate) for (const outer of this.#loads) outer.hasUsedTransaction = true;
