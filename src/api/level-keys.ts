@@ -37,7 +37,7 @@ function refusal(option: string, problem: string): Error {
     option,
     `${problem}, because '${level}' is reserved for balsa/level, and your ranges would skip keys ` +
       "there. Use another prefix, such as 'levels/'. To rename the keys that you have, run this " +
-      'once, with a longer prefix if you also use balsa/level:\n' +
+      'once before you write there, with a longer prefix if you also use balsa/level:\n' +
       `while ((await store.atomic().move({ prefix: '${level}', limit: 50 }, 'levels/').commit()).hasMore);`,
   );
 }
