@@ -36,10 +36,16 @@ interface NamedValue {
 /** After a failed `peek`, this many calls skip it, because creating its error is expensive. */
 const callsWithoutPeek = 256;
 
+/** The stores to which this thread has written in a layout of Keyv 5. */
+const withEarlierWrites = new WeakSet<object>();
+
 /**
  * Looks for a key's earlier layouts with `peek`, which reads shared memory linearizably. The answer
  * is never remembered, so an entry that Keyv 5 writes in another process is still found. One that
  * it writes just after the lookup is concurrent with the call, and counts as the later write.
+ *
+ * `peek` does not see a pending write, which a later one through the same store must replace. It is
+ * therefore not used once Keyv 5 has written through this store.
  */
 export class EarlierKeys {
   readonly #store: Partial<Pick<Store, 'peek'>>;
@@ -49,10 +55,15 @@ export class EarlierKeys {
     this.#store = store as Store;
   }
 
+  /** Call before every write. */
+  noteWrite({ prefix }: KeyLayout): void {
+    if (prefix.startsWith('keyv/')) withEarlierWrites.add(this.#store);
+  }
+
   /** Returns true if no earlier layout has the key, and false if one does or `peek` cannot tell. */
   areAbsent({ earlier }: KeyLayouts, key: string): boolean {
     if (earlier.length === 0) return true;
-    if (this.#store.peek === undefined) return false;
+    if (this.#store.peek === undefined || withEarlierWrites.has(this.#store)) return false;
     if (this.#callsToSkip > 0) {
       this.#callsToSkip -= 1;
       return false;
@@ -115,6 +126,7 @@ export class KeyvEntries implements PlainEntries<unknown> {
     const json = isHashed(storeKey.slice(current.prefix.length)) ? { key, value: data } : data;
     const stored = jsonToValue(json, codec, valueBytesMax);
     const expiry = ttlMs === Infinity ? undefined : expiryAfter(ttlMs);
+    this.#earlierKeys.noteWrite(current);
     if (this.#earlierKeys.areAbsent(layouts, key)) await store.set(storeKey, stored, expiry);
     else {
       const move = store.atomic().set(storeKey, stored, expiry);

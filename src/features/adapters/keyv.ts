@@ -445,7 +445,7 @@ function optionsIn(options: unknown): PlacementOptions & { readonly usesDefault:
   const problem =
     unknown === '' ? 'Invalid options for KeyvStore' : `Unknown option ${describe(unknown)}`;
   rejectExtraOptions(hasOwn ? others : options, `${problem}. ${advice}`);
-  const usesDefault = hasOwn && 'namespace' in given;
+  const usesDefault = namespace !== undefined;
   if (usesDefault && namespace !== 'default') {
     throw optionError(
       'namespace',

@@ -249,6 +249,25 @@ onEachStore(
   },
 );
 
+onEachStore('a write of Keyv 6 replaces one of Keyv 5 that is still pending', async (t, store) => {
+  const keyv = (await keyvOn(t, store, 6))({ namespace: 'a' });
+  // Without Keyv, the adapter behaves as for Keyv 5.
+  const earlier = Object.assign(new KeyvStore(store), { namespace: 'a' });
+  await Promise.all([keyv.get('k'), earlier.get('a:k')]);
+
+  await Promise.all([earlier.set('a:k', '{"value":"first"}'), keyv.set('k', 'last')]);
+
+  t.is(await keyv.get('k'), 'last');
+});
+
+test("an adapter's undefined namespace is the same as none", async (t) => {
+  await using store = await openStore({ size: 1, threads: 0 });
+  const open = await keyvOn(t, store, 6);
+
+  t.true(await open({ namespace: 'a' }, { namespace: undefined }).set('k', 1));
+  t.throws(() => open({}, { namespace: undefined }), { message: /needs a 'namespace'/ });
+});
+
 test('a call does not overtake one that waited for the store to open', async (t) => {
   await using store = await openStore({ size: 1, threads: 0 });
   const adapter = new KeyvStore(Promise.resolve(store), { namespace: 'default' });
