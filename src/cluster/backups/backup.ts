@@ -11,6 +11,7 @@
  * (`restore.ts`).
  */
 import { resolve } from 'node:path';
+import { refuseInTransaction } from '../../api/call-context.js';
 import { isRaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, integer, text } from '../../base/options/options.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
@@ -77,6 +78,7 @@ export async function exportSnapshot(
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   checkBackupPath('path', target);
+  refuseInTransaction(parts.client.info().client, 'store.exportSnapshot');
   const late = (): Error => timedOut('the snapshot export to finish', timeoutMs);
   using deadline = new CallDeadline({ clock: timeoutClock, signals: [signal], timeoutMs, late });
   const endMs = timeoutClock.nowMs() + timeoutMs;

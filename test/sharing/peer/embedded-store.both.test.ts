@@ -55,6 +55,10 @@ for (const [kind, open] of Object.entries(kinds)) {
     t.is(await restored.machine('tally').query('ann'), 1);
     t.is((await store.status()).leaderId, 'n1');
     t.regex(await store.prometheus(), /^# HELP/);
+    await t.throwsAsync(
+      store.transaction(() => store.exportSnapshot(restoreFrom)),
+      { message: /outside\(\(\) => store\.exportSnapshot/ },
+    );
     await store.close();
     t.like(await closed, { kind: 'closed' });
     await t.throwsAsync(store.exportSnapshot(restoreFrom), { code: 'RAFT_STOPPED' });
