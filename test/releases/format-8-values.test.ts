@@ -26,6 +26,19 @@ test('the keyed commands in a 0.8.0 log keep their responses, and are not applie
   t.is((await cluster.submit('url')).result.url.href, 'x:y');
 });
 
+test('a node that replays a result that 0.8.0 rejected does not count as diverged', async (t) => {
+  const { dataDir } = unpack(t, 'd097711-results-lagging');
+  const options = { dataDir, threads: 0, stateMachine: resultMachine, corruptionCheckMs: 100 };
+  await using cluster = await createCluster(options);
+
+  // One check may end before the lagging node has reported its digest.
+  while ((await cluster.metrics()).corruptionChecks < 3) await cluster.increment('writes');
+
+  t.is((await cluster.metrics()).divergedNodes, 0);
+  t.regex(await responseTo(cluster, 'private'), /private fields|currency: 'EUR'/);
+  t.deepEqual(await cluster.query('list'), ['private']);
+});
+
 test('a command with a URL or a Temporal value is never sent to a format 8 host, whose nodes would stop', async (t) => {
   await using cluster = await ready({ hostFormat: () => 8, machines: [''] });
   const { client } = cluster;

@@ -64,6 +64,7 @@ const storedChecksums = {
   'd097711-closed': 'd7d64bbe2ba87ad5',
   'd097711-machine-killed': '51a3a9cae1f1422b',
   'd097711-results-killed': 'fd58d8007e7bbb14',
+  'd097711-results-lagging': '053b8758eca6eaf5',
   'f4595cf-buffers': '86554a1e51ace938',
   'f4595cf-closed': '3b14314e3d3f54e4',
   'f4595cf-imported': 'cdb0687d380cbe5a',

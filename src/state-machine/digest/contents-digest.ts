@@ -7,6 +7,7 @@
 
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import type { Contents } from '../contents.js';
+import { isCommandRecordKey, isRecordKey } from '../keys/once-usage.js';
 import type { Machines } from '../machine-host.js';
 import { addEntry } from '../queries/range-read.js';
 import type { Work } from '../work.js';
@@ -20,10 +21,12 @@ const scannedKeyBytes = 16;
 /**
  * Hashes the contents as of the first step, pausing after about `pieceBytes` bytes of keys and
  * values. The store may change during the pauses, because the revision is pinned in the history.
+ *
+ * Without `machines`, it also leaves out their results in idempotency records (`backgroundDigest`).
  */
 export function* digestContents(
   contents: Contents,
-  machines: Machines,
+  machines: Machines | undefined,
   pieceBytes: number,
 ): Work<string> {
   const { records, leases, compacted, staged } = contents;
@@ -32,7 +35,7 @@ export function* digestContents(
   const rest = new Digest();
   for (const number of [revision, compacted, leases.lastLeaseId]) rest.number(number);
   if (staged) rest.text(`${staged.id} ${staged.byteLength}`);
-  for (const machine of machines.values()) machine.addTo(rest);
+  for (const machine of machines?.values() ?? []) machine.addTo(rest);
   const [sum, entry, buffer] = [new Digest(), new Digest(), new PieceBuffer(2 ** 12)];
   /**
    * Hashes one piece. Returns the last key of a full piece, or 0 at the end of the range. This is a
@@ -43,7 +46,9 @@ export function* digestContents(
     for (let key = records.next(range); key !== 0; key = records.next(range)) {
       const version = records.at(key, revision);
       if (version !== 0) {
-        addEntry(buffer, records, key, version);
+        const isResult =
+          isRecordKey(records.memory, key) && isCommandRecordKey(records.memory, key);
+        addEntry(buffer, records, key, version, machines !== undefined || !isResult);
         bytes += buffer.at;
         entry.reset();
         entry.bytes(buffer.bytes, buffer.view, 0, buffer.at);

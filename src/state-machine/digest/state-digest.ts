@@ -22,9 +22,13 @@ export function digestState(state: State): Work<string | undefined> {
 
 /**
  * Computes the digest for the automatic consistency check. Unlike `digestState`, it also reads
- * custom state machines incrementally, and it leaves out the responses cached in sessions, because
- * a state machine's error messages may differ between Node.js versions. Returns `undefined` if
- * taking or restoring a snapshot interrupted it.
+ * custom state machines incrementally. Returns `undefined` if taking or restoring a snapshot
+ * interrupted it.
+ *
+ * It leaves out the responses cached in sessions, and the results in the idempotency records of
+ * commands. One node may have those from a snapshot while another replays their commands, and a
+ * replay can give another error message after an upgrade of Node.js, or accept a result that an
+ * earlier release rejected (`format8Rules`).
  */
 export function* backgroundDigest(state: State, pieceBytes: number): Work<string | undefined> {
   const machines = [...state.machines].sort(([a], [b]) => (a < b ? -1 : 1));
@@ -48,7 +52,7 @@ export function* backgroundDigest(state: State, pieceBytes: number): Work<string
 
 interface Scope {
   /**
-   * Whether to include the custom state machines, and the cached responses that hold their results.
+   * Whether to include the custom state machines, and the responses and records with their results.
    */
   readonly hasMachines: boolean;
   /** The bytes of keys and values to read in one step. */
@@ -62,7 +66,7 @@ function* digestParts(state: State, scope: Scope): Work<string | undefined> {
   digest.text(JSON.stringify(state.settings));
   for (const ms of [time.nowMs, time.sessionMs, time.wallClockMs]) digest.number(Math.floor(ms));
   const sessions = digestSessions(state.sessions, digest, scope);
-  const machines = scope.hasMachines ? state.machines : new Map();
+  const machines = scope.hasMachines ? state.machines : undefined;
   const contents = digestContents(state.contents, machines, scope.pieceBytes);
   try {
     for (; !records.isCleared; yield) {
