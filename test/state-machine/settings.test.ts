@@ -7,6 +7,7 @@
  */
 import test from 'ava';
 import { MachineHost } from '../../src/state-machine/machine-host.js';
+import { currentRules } from '../../src/state-machine/settings.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { finish } from '../../src/state-machine/work.js';
 import { apply, clock, payloadOf, register, set } from '../protocol/batches.js';
@@ -51,7 +52,9 @@ test('settings from a newer data format throw RAFT_STORAGE_NEWER, and malformed 
   apply(machine, 1, settings({ sessionsMax: -1 }), settings({ machines: [1] }));
 
   t.is(machine.settings.sessionsMax, 7);
-  t.throws(() => apply(machine, 2, settings({ rules: 9 })), { code: 'RAFT_STORAGE_NEWER' });
+  t.throws(() => apply(machine, 2, settings({ rules: currentRules + 1 })), {
+    code: 'RAFT_STORAGE_NEWER',
+  });
 });
 
 test('a command runs only if the logged settings list its state machine, and a version mismatch throws', (t) => {
