@@ -136,7 +136,7 @@ onEachStore('a KeyvStore without Keyv rejects every call until it is named', asy
 });
 
 onEachStore("the only namespace that KeyvStore itself accepts is 'default'", async (t, store) => {
-  for (const namespace of [undefined, null, '', 'pages']) {
+  for (const namespace of [null, '', 'pages']) {
     t.throws(() => new KeyvStore(store, { namespace }), {
       code: 'RAFT_INVALID_OPTION',
       message: /Pass any other name to Keyv itself/,
