@@ -1,13 +1,13 @@
 /**
  * Tests compatibility with data format 8, which release 0.8.0 uses. It stores class instances as
- * their fields, and supports neither URLs nor `Temporal` values.
+ * their fields, and supports neither URLs nor `Temporal` values. Its `keepTtl` creates a missing key,
+ * and its numbered writes have no identity.
  */
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
-import { existingRevision } from '../../src/protocol/command.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { BatchReader } from '../../src/protocol/batch-reader.js';
+import { anyRevision, op } from '../../src/protocol/command.js';
 import { ready } from '../client/conversation.js';
-import { apply, clock, set } from '../protocol/batches.js';
 import { responseTo, resultMachine, unpack } from './fixtures/stored.js';
 
 test('the keyed commands in a 0.8.0 log keep their responses, and are not applied again', async (t) => {
@@ -60,14 +60,44 @@ test('a command with a URL or a Temporal value is never sent to a format 8 host,
   t.deepEqual(await Promise.all(calls), [true, true, true, false, false]);
 });
 
-test('a write with keepTtl that a format 8 host has rejected is rejected in a replay too', (t) => {
-  const update = { kind: 'update', key: 'a', value: 2, args: [existingRevision] };
+test('a format 8 host is not sent the parts of a write that a replay would treat differently', async (t) => {
+  await using cluster = await ready({ hostFormat: () => 8 });
+  const { client, requests } = cluster;
+  const [keepTtl, once] = [true, { session: 'import', serial: 1 }];
+  const calls = [
+    client.set('a', 1, { ttlMs: 60_000 }),
+    client.set('a', 2, { keepTtl }),
+    client.set('a', 3, { keepTtl, once }),
+    client.set('b', 4, { keepTtl }),
+    client.setMany(Object.entries({ a: 5, b: 5 }), { keepTtl }),
+  ];
+  await cluster.settle();
 
-  const outcomes = [8, 9].map((rules) => {
-    const state = new StateMachine();
-    apply(state, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
-    return apply(state, 2, { commands: [set('a', 1), update] })[1].outcome;
-  });
+  const successes = (await Promise.all(calls)).map(({ succeeded }) => succeeded);
+  t.deepEqual(successes, [true, true, true, false, false]);
+  const revisions = [];
+  for (const { body } of requests) {
+    const reader = new BatchReader();
+    reader.reset({ bytes: body, start: 0, end: body.length });
+    reader.nextBatch();
+    t.is(reader.identity, undefined);
+    while (reader.nextCommand()) if (reader.op === op.update) revisions.push(reader.argument(0));
+  }
+  t.deepEqual(revisions, new Array(5).fill(anyRevision));
+});
 
-  t.deepEqual(outcomes, ['mismatch', 'ok']);
+test('a numbered write with keepTtl can be retried after the upgrade of a format 8 host', async (t) => {
+  let format = 8;
+  await using cluster = await ready({ hostFormat: () => format });
+  const update = async (key: string, serial: number) => {
+    const call = cluster.client.set(key, 1, { keepTtl: true, once: { session: 'import', serial } });
+    await cluster.settle();
+    return await call;
+  };
+  const first = [await update('first', 1), await update('missing', 2)];
+
+  format = 9;
+
+  t.like(first, [{ succeeded: true }, { succeeded: false }]);
+  t.deepEqual([await update('first', 1), await update('missing', 2)], first);
 });

@@ -31,7 +31,7 @@ import {
   type Resolve,
   unstamped,
 } from './batch.js';
-import { checkHostValue } from './host-values.js';
+import { checkHostValue, isBeforeFormat9 } from './host-values.js';
 import type { Requests } from './requests.js';
 
 /**
@@ -251,7 +251,8 @@ export class Batcher {
       return;
     }
     batch.commands = this.#writer.count;
-    batch.byteLength = this.#writer.finish(unstamped, batch.options.identity);
+    const identity = isBeforeFormat9(this.#requests) ? undefined : batch.options.identity;
+    batch.byteLength = this.#writer.finish(unstamped, identity);
     if (batch.options.isRead) writeReadHeader(batch);
     // The writer would otherwise keep the buffer of a large batch alive.
     if (batch.memory.length > this.#requests.bounds.pooledBytes) this.#writer.reset(idle);

@@ -10,6 +10,14 @@ import { type EncodingRules, format8Rules, userRules } from '../../protocol/enco
 import { valueByteLength } from '../../protocol/value.js';
 
 /**
+ * Whether the host knows neither `existingRevision` nor the identity of a write. It must not get
+ * them, because it would log them, and a later release would replay that log to a different state.
+ */
+export function isBeforeFormat9({ hostFormat }: { readonly hostFormat: () => number }): boolean {
+  return hostFormat() <= format8Rules.format;
+}
+
+/**
  * Throws if the host cannot handle a command whose encoded value begins with a tag that data format
  * 7 lacks. The nodes of such a host would stop at a state machine command that they cannot decode.
  * A format 7 host would also compare the value wrongly in a `cas`.

@@ -32,6 +32,7 @@ import { visiblePartsOf } from '../../protocol/reserved-keys.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { CommitCall } from '../batch-options.js';
 import type { BatchOptions } from '../batches/batch.js';
+import { isBeforeFormat9 } from '../batches/host-values.js';
 import type { CommandEncoder } from '../command-encoder.js';
 import type { ClientCore } from '../core.js';
 import { identityOf } from './identity.js';
@@ -67,10 +68,12 @@ export class CommitSender {
     const { call, use } = write;
     const own = use ? withoutOnce(call) : this.#withIdentity(given);
     const code = codeOfOne(write);
-    if (code !== undefined && call.lock === undefined) return this.#sendOne(code, write, own);
+    const presences = isBeforeFormat9(this.#core.requests) ? presencesOf(write) : undefined;
+    const isBare = call.lock === undefined && !presences?.length;
+    if (code !== undefined && isBare) return this.#sendOne(code, write, own);
     const form = call.once && { mayBeSingle: codeOfOne(given) !== undefined };
-    if (call.lock === undefined) return this.#sendAll(write, own, form);
-    const operations = [...fencesOf(call), ...write.operations];
+    if (isBare) return this.#sendAll(write, own, form);
+    const operations = [...fencesOf(call), ...(presences ?? []), ...write.operations];
     return this.#sendAll({ ...write, operations }, own, form);
   }
 
@@ -188,7 +191,7 @@ export class CommitSender {
         return writer.add(op.checkLock, one.lock.name, undefined, [one.lock.token]);
       case 'set':
         return one.keepTtl
-          ? writer.addBytes(op.update, one.key, one.value, [ifRevision ?? existingRevision])
+          ? writer.addBytes(op.update, one.key, one.value, this.#updateArguments(ifRevision))
           : writer.addBytes(op.set, one.key, one.value, this.#setArguments(one, ifRevision));
       case 'delete':
         return writer.addSpan(op.deleteSpan, one.span);
@@ -214,6 +217,10 @@ export class CommitSender {
     if (ifRevision === undefined && leaseId === undefined && ttlMs === undefined) return undefined;
     const lease = leaseId === undefined ? 0 : Number.parseInt(leaseId, 16);
     return [ifRevision ?? anyRevision, lease, ttlMs ?? 0];
+  }
+
+  #updateArguments(ifRevision?: number): number[] {
+    return [ifRevision ?? (isBeforeFormat9(this.#core.requests) ? anyRevision : existingRevision)];
   }
 
   #addSwap(
@@ -247,6 +254,13 @@ export class CommitSender {
 
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
+
+/** Returns the guards with which an earlier host checks that the keys of `keepTtl` exist. */
+function presencesOf({ operations }: CalledWrite): StoreOperation[] {
+  return operations.flatMap((one) =>
+    one.kind === 'set' && one.keepTtl ? { kind: 'present', key: one.key } : [],
+  );
+}
 
 /** Replaces the range of a `delete` with its visible parts, which are deleted in one commit. */
 function inVisibleParts(write: CalledWrite): CalledWrite {

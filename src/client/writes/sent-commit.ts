@@ -30,10 +30,10 @@ export class SentCommit implements CommitCallState {
   /** Whether an attempt without locks may have been sent as a single command. */
   mayBeSingle = false;
   /**
-   * The number of guards and operations, apart from the lock guards. The parts of a range count as
-   * one, because earlier releases deleted it with one command.
+   * The number of guards and operations that every attempt has. Attempts can differ in their locks,
+   * and between releases in their `present` guards and in how many parts a range has.
    */
-  #unfencedCount = 0;
+  #commonCount = 0;
   readonly #method: WriteMethod;
   /** Set if the write has an idempotency key (`once`). */
   readonly #use: IdempotentCall | undefined;
@@ -60,7 +60,8 @@ export class SentCommit implements CommitCallState {
     for (let at = 0; at < operations.length; at += 1) {
       const operation = operations[at] as StoreOperation;
       const isFurtherPart = method === 'delete' && operations[at - 1]?.kind === 'delete';
-      if (operation.kind !== 'lock' && !isFurtherPart) this.#unfencedCount += 1;
+      const mayDiffer = operation.kind === 'lock' || operation.kind === 'present' || isFurtherPart;
+      if (!mayDiffer) this.#commonCount += 1;
       const rejection = rejectionOf(operation);
       if (rejection === undefined) continue;
       this.#rejections ??= new Array(operations.length);
@@ -69,7 +70,7 @@ export class SentCommit implements CommitCallState {
   }
 
   adaptTo(commands: number): boolean {
-    const count = this.#unfencedCount;
+    const count = this.#commonCount;
     const locks = commands === 1 ? 0 : commands - 1 - count;
     if (commands === 1 ? !this.mayBeSingle : locks < 0) return false;
     const own = this.#rejections;

@@ -72,8 +72,7 @@ export function problemWith(
       if (!hasLease(contents, command.argument(1))) return outcome.leaseEnded;
       return capacityProblem(contents, command, added);
     case op.update:
-      // An earlier host took `existingRevision` for a revision that does not match.
-      if (command.argument(0) === existingRevision && command.format > format8Rules.format) {
+      if (command.argument(0) === existingRevision) {
         if (contents.records.newest(contents.keyOf(command)) === 0) return outcome.absent;
       } else if (!hasRevision(contents, command)) return outcome.mismatch;
       return capacityProblem(contents, command, added);
