@@ -10,7 +10,7 @@
  * flight at a time, which preserves the order of the calls.
  *
  * A job with an id is not added while another job has that id, unless that job has failed. The failed
- * job then gets a generated id in the same commit.
+ * job then gets a generated id in the same commit, or just before it if both jobs are large.
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -73,7 +73,7 @@ export class Adder {
   readonly late: LateWrites;
   readonly #jobStore: JobStore;
   readonly #ranks = new RankSequence(newToken());
-  readonly #waiting = new Set<PendingChunk>();
+  #waiting = new Set<PendingChunk>();
   /** The commit in flight, if any. */
   #committing: Promise<AtomicResult> | undefined;
   #waitingBytes = 0;
@@ -299,7 +299,7 @@ export class Adder {
     const capacity = new CommitCapacity(this.#jobStore);
     const calls: PendingChunk[] = [];
     for (const chunk of this.#waiting) {
-      if (chunk.staleReads >= read || !capacity.take(chunk.operations, chunk.bytes)) break;
+      if (chunk.staleReads >= read || !capacity.take(...this.#sizeOf(chunk))) break;
       this.#dequeue(chunk);
       calls.push(chunk);
     }
@@ -309,12 +309,11 @@ export class Adder {
   /**
    * Commits the chunks and resolves their calls. If an id is already in use, the whole commit
    * fails: that call resolves with `added: false`, and the other chunks are returned to be sent
-   * again. So is a chunk whose id belongs to a failed job, and any that no longer fit as a result.
+   * again. If a failed job must be renamed, they may no longer fit together, so they wait again.
    */
   async #commit(chunks: readonly PendingChunk[], position: number): Promise<PendingChunk[]> {
     const calls = chunks.filter(({ signal }) => !signal?.aborted);
     if (calls.length === 0) return [];
-    const later = calls.splice(this.#countThatFit(calls));
     const { store, prefix } = this.#jobStore;
     const write = store.atomic();
     const writer = new JobWriter(this.#jobStore, write);
@@ -340,24 +339,28 @@ export class Adder {
     const { succeeded, entries = [] } = await this.#committing;
     if (succeeded) {
       for (const [at, { resolve }] of calls.entries()) resolve(results[at] as AddResult[]);
-      return later;
+      return [];
     }
     // A failed commit returns the current entry of each checked key, and each id has two checks.
     const found = new Map([...ids].map((id, at) => [id, entries.slice(2 * at, 2 * at + 2)]));
     const isDone = await Promise.all(calls.map((chunk) => this.#settleIfTaken(chunk, found)));
-    return [...calls.filter((_, at) => !isDone[at]), ...later];
+    const rest = calls.filter((_, at) => !isDone[at]);
+    if (!rest.some(({ failed }) => failed)) return rest;
+    this.#putBack(rest);
+    return [];
   }
 
-  /** Renaming a failed job takes two more writes than `#takeCalls` has allowed for. */
-  #countThatFit(calls: readonly PendingChunk[]): number {
-    if (!calls.some(({ failed }) => failed?.job)) return calls.length;
-    const capacity = new CommitCapacity(this.#jobStore);
-    const count = calls.findIndex(({ operations, bytes, failed }) => {
-      if (!failed?.job) return !capacity.take(operations, bytes);
-      const more = this.#jobStore.records.sizeOf(failed.job.record) + jobOverheadBytes;
-      return !capacity.take(operations + 2, bytes + more);
-    });
-    return count < 0 ? calls.length : count;
+  /** Makes chunks wait again, ahead of all others. */
+  #putBack(chunks: readonly PendingChunk[]): void {
+    this.#waiting = new Set([...chunks, ...this.#waiting]);
+    for (const { bytes } of chunks) this.#waitingBytes += bytes + callOverheadBytes;
+  }
+
+  /** Returns the operations and bytes of a chunk, including those that rename its failed job. */
+  #sizeOf({ operations, bytes, failed }: PendingChunk): [operations: number, bytes: number] {
+    if (!failed?.job) return [operations, bytes];
+    const more = this.#jobStore.records.sizeOf(failed.job.record) + jobOverheadBytes;
+    return [operations + 2, bytes + more];
   }
 
   /**
@@ -374,9 +377,24 @@ export class Adder {
     const path = pointer && !successor && this.#jobStore.failedPathIn(pointer.value);
     const job = path ? await this.#jobStore.at(path) : undefined;
     chunk.failed = path ? { job: job && renamed(this.#jobStore, job), pointer } : undefined;
+    if (this.#sizeOf(chunk)[1] > this.#jobStore.records.bytesMax) await this.#renameFirst(chunk);
     if (path || !(pointer ?? successor)) return false;
     chunk.resolve([{ id, added: false }]);
     return true;
+  }
+
+  /** Renames a chunk's failed job in its own commit, because the two may not fit into one. */
+  async #renameFirst(chunk: PendingChunk): Promise<void> {
+    if (!chunk.failed?.job) return;
+    const { job, pointer } = chunk.failed;
+    chunk.failed = undefined;
+    const write = this.#jobStore.store.atomic().check(pointer).check(job).delete(pointer.key);
+    const writer = new JobWriter(this.#jobStore, write);
+    writer.rename(job);
+    writer.flush();
+    await write.commit().catch((error: unknown) => {
+      throw failureOf(error, 'rejected');
+    });
   }
 }
 

@@ -169,7 +169,7 @@ export class JobWriter {
 
   /**
    * Gives a failed job another id, so that a new job can take its own. The job keeps its key, and so
-   * its place in the list of failed jobs. The caller must overwrite the old `id/ID` key.
+   * its place in the list of failed jobs. The caller must overwrite or delete the old `id/ID` key.
    */
   rename({ key, record }: StoredJob): void {
     this.#writes.set(key, this.#jobStore.records.toValue(record));

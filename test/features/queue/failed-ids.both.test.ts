@@ -1,6 +1,9 @@
 /** Tests that a failed job gives its id to the next job that is added with it, and is kept. */
+import { mock } from 'node:test';
 import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
-import { onEachStore } from '../adapters/stores.js';
+import { JobWriter } from '../../../src/features/queue/writer.js';
+import { RaftError } from '../../../src/index.js';
+import { onEachStore, soakOnEachStore } from '../adapters/stores.js';
 import { drained, none } from './helpers.js';
 
 const ways = {
@@ -101,3 +104,46 @@ onEachStore('a transaction that throws leaves the id with the failed job', async
   await t.throwsAsync(adding, { message: 'rolled back' });
   t.like(await queue.job('x'), { state: 'failed', originalId: undefined });
 });
+
+soakOnEachStore(
+  'the largest job can take the id of a failed job of the same size',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    const { details } = await t.throwsAsync(queue.add('x'.repeat(2 ** 20)));
+    const [bad, good] = ['a', 'b'].map((letter) => letter.repeat(details.valueBytesMax - 16));
+    await queue.add(bad, { id: 'x' });
+    await runAll(queue, bad);
+
+    const results = await Promise.all([queue.add(good, { id: 'x' }), queue.add('next')]);
+
+    t.like(results, [{ added: true }, { added: true }]);
+    const [failed] = (await queue.jobs('failed')).jobs;
+    t.true(failed.originalId === 'x' && failed.data === bad);
+    t.true((await queue.job('x')).data === good);
+  },
+);
+
+onEachStore(
+  'an add that waits behind a renamed job is known not to be applied',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    // Two of these jobs do not fit into one commit, so the second id needs its own.
+    const bad = 'x'.repeat(200_000);
+    for (const id of ['x', 'y']) await queue.add(bad, { id });
+    await runAll(queue, bad);
+    const stop = new AbortController();
+    const { rename } = JobWriter.prototype;
+    const spy = mock.method(JobWriter.prototype, 'rename', function (job) {
+      queueMicrotask(() => stop.abort(new RaftError('RAFT_TIMEOUT', 'The caller gave up.')));
+      rename.call(this, job);
+    });
+    t.teardown(() => spy.mock.restore());
+
+    const first = queue.add(1, { id: 'x' });
+    const error = await t.throwsAsync(queue.add(2, { id: 'y', signal: stop.signal }));
+
+    t.true((await first).added);
+    t.like(await queue.job('y'), { state: 'failed' });
+    t.like(await error.settle(), { done: false });
+  },
+);
