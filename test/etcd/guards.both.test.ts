@@ -158,14 +158,14 @@ soakWithEtcd(
   async (t) => {
     const { relay, store } = await behindRelay(t, { exactlyOnce: false });
     const patient = await open(t);
-    const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
+    const keys = Array.from({ length: 128 }, (_, at) => `n${at}`);
     await store.setMany(keys.map((key) => [key, 0]));
-    await store.lock('k1');
+    await store.lock('n1');
     const add = (limit: number) => async (tx) => {
-      for await (const key of tx.keys({ prefix: 'k', limit })) tx.set(key, (await tx.get(key)) + 1);
+      for await (const key of tx.keys({ prefix: 'n', limit })) tx.set(key, (await tx.get(key)) + 1);
     };
     const { length } = relay.methods;
-    const count = async (tx) => tx.set('count', await tx.count({ prefix: 'k' }));
+    const count = async (tx) => tx.set('count', await tx.count({ prefix: 'n' }));
 
     await t.throwsAsync(store.transaction(count), {
       code: 'RAFT_INVALID_OPTION',
@@ -184,6 +184,19 @@ soakWithEtcd(
       'done',
     );
     t.is(await store.transaction((tx) => tx.count()), 128);
-    t.is(await store.get('k0'), 2);
+    t.is(await store.get('n0'), 2);
   },
 );
+
+soakWithEtcd('a range needs one more check for each reserved prefix that it skips', async (t) => {
+  const store = await open(t);
+  await store.setMany(Array.from({ length: 125 }, (_, at) => [`k${at}`, 0]));
+  // This range skips `keyv/` and `keyv6/`.
+  const count = async (tx) => tx.set('count', await tx.count({ prefix: 'k' }));
+
+  await t.throwsAsync(store.transaction(count), { code: 'RAFT_INVALID_OPTION' });
+  await store.delete('k0');
+  await store.transaction(count);
+
+  t.is(await store.get('count'), 124);
+});

@@ -74,7 +74,7 @@ export function checkComparisons(count: number, most: number): void {
   throw optionError(
     'reads',
     `The transaction reads too many keys for etcd. Its commit needs at least ${count} checks (one ` +
-      `for each range and each key in it), but the limit is ${most}. Read fewer keys, or keep a ` +
-      'counter instead of counting a range.',
+      'for each range, and for each key and reserved prefix in it), but the limit is ' +
+      `${most}. Read fewer keys, or keep a counter instead of counting a range.`,
   );
 }

@@ -28,6 +28,8 @@ export const wholeStoreEdits: Record<string, Record<string, string>> = {
     "'--gt', 'a']": "'--gt', 'balsa-queue/']",
     "'--lt', 'balsa-d']": "'--prefix', 'balsa-cache/']",
   },
+  // The narrower range skips no reserved prefix, each of which would take a check.
+  'etcd/guards.both.test': { "{ prefix: 'k'": "{ gte: 'k', lt: 'ka'" },
   'features/adapters/bounded.both.test': { ...count, ...keys, ...deletion },
   'features/adapters/express-rate-limit.both.test': count,
   'features/adapters/express-session.both.test': count,
