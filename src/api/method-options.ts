@@ -43,6 +43,7 @@ import {
   fingerprintedKey,
   heldLocks,
   ifRevision,
+  keepTtl,
   keyTtl,
   node,
   onceAdvice,
@@ -85,7 +86,7 @@ const expiry: OptionTable<Expiry> = {
   leaseId: ({ ttlMs }) =>
     ttlMs === undefined ? attachedLease : mustBeAbsentWith('ttlMs', undefined),
   keepTtl: ({ ttlMs, leaseId: id }) => {
-    if ((ttlMs ?? id) === undefined) return flag(false);
+    if ((ttlMs ?? id) === undefined) return keepTtl;
     return mustBeFalseWith(ttlMs === undefined ? 'leaseId' : 'ttlMs');
   },
 };

@@ -82,6 +82,11 @@ export const keyTtl: Option<number | undefined> = protective(
   'Pass a number of milliseconds. For a key that never expires, pass ttlMs: Infinity.',
 );
 
+export const keepTtl: Option<boolean> = protective(
+  flag(false),
+  "To keep the key's TTL, pass keepTtl: true. To make the key permanent, pass keepTtl: false.",
+);
+
 /** Validates the arguments that follow the key of `increment`, and returns the amount. */
 export function amountIn(args: readonly unknown[]): number {
   const [by] = args.length === 0 ? [1] : args;

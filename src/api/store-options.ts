@@ -175,7 +175,7 @@ export interface ExpiryOptions {
    * nothing is written: the call resolves with `succeeded: false`, and a transaction rejects. Cannot
    * be combined with `ttlMs` or `leaseId`. Default false.
    */
-  readonly keepTtl?: boolean | undefined;
+  readonly keepTtl?: boolean;
 }
 
 /** The options of `set`, including its conditions and TTL. */

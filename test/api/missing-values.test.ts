@@ -186,6 +186,12 @@ test.serial(
   },
 );
 
+test.serial('an undefined default TTL of an unstorage driver is rejected', async (t) => {
+  await using store = await openStore(small);
+
+  await rejectsMissing(t, 'ttl', ({ ttl }) => balsaDriver({ store, namespace: 'carts', ttl }));
+});
+
 test.serial('an undefined group, work limit, cache TTL or tag list is rejected', async (t) => {
   await using store = await openStore(small);
   const bytesMax = 2 ** 20;

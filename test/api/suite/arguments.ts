@@ -141,7 +141,7 @@ export function testArguments(fact: Fact): void {
     async (t, { store }) => {
       const limits = { timeoutMs: undefined, signal: undefined };
 
-      await store.set('a', 1, { ...limits, keepTtl: undefined, lock: [] });
+      await store.set('a', 1, { ...limits, lock: [] });
       const second = await store.set('a', 2, { ifAbsent: true, ifRevision: undefined });
       await store.set('b', 1, { ttlMs: 60_000, leaseId: undefined, ifAbsent: false });
 

@@ -80,6 +80,18 @@ export function testMissingValues(fact: Fact): void {
     t.false(await store.has('a'));
   });
 
+  fact('keepTtl cannot be undefined, and false removes the TTL', async (t, { store }) => {
+    const refusal = { code, message: /'keepTtl' is undefined.*keepTtl: false/ };
+    for (const [name, set] of Object.entries(sets)) {
+      await store.set('a', 0, { ttlMs: hourMs });
+      await t.throwsAsync(set(store, { keepTtl: undefined }), refusal, name);
+      t.true((await store.ttl('a')) <= hourMs, name);
+
+      await set(store, { keepTtl: false });
+      t.is(await store.ttl('a'), Infinity, name);
+    }
+  });
+
   fact('a write with keepTtl writes nothing if its key is missing', async (t, { store }) => {
     const { transaction, ...others } = sets;
     await store.set('x', 1);

@@ -45,9 +45,9 @@ export const upgradeSteps: Record<string, Edits> = {
       "cas('d', 4, undefined,": "cas('d', 4, Symbol.for('balsa.deletion'),",
     },
   },
-  'ttlMs and the amount of increment cannot be undefined': {
+  'ttlMs, keepTtl and the amount of increment cannot be undefined': {
     'api/suite/arguments': {
-      'ttlMs: undefined, keepTtl': 'keepTtl',
+      'ttlMs: undefined, keepTtl: undefined, lock': 'lock',
     },
   },
   'keepTtl does not create a key': {

@@ -6,6 +6,7 @@ import {
   type Option,
   type OptionTable,
   optional,
+  protective,
   text,
 } from '../../../base/options/options.js';
 import type { OpenOptions } from '../../../open-store.js';
@@ -28,7 +29,7 @@ export interface UnstorageOptions extends AdapterOptions, BoundOptions {
    */
   readonly storeOptions?: Omit<OpenOptions, 'dataDir'> | undefined;
   /** The TTL in seconds for items that are written without a TTL. 0 means no expiry. Default: 0. */
-  readonly ttl?: number | undefined;
+  readonly ttl?: number;
   /** The driver's module name, which Nitro passes along with the options. The value is ignored. */
   readonly driver?: string | undefined;
 }
@@ -53,7 +54,10 @@ export const unstorageOptions: OptionTable<CheckedOptions> = {
   store: anObject('a balsa store, or a promise of one'),
   dataDir: optional(text('the path of a directory')),
   storeOptions: anObject('an object with options for openStore()'),
-  ttl: decimal({ min: 0, default: 0 }),
+  ttl: protective(
+    decimal({ min: 0, default: 0 }),
+    'Pass a number of seconds. For items that never expire, pass ttl: 0.',
+  ),
   driver: optional(text('a string')),
 };
 
