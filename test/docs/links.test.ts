@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import test from 'ava';
+import { reservedPrefixes } from '../../src/protocol/reserved-keys.js';
 import { manifest } from '../package/project.js';
 import { readSources } from '../tidy/source.js';
 import { type Page, pages } from './markdown.js';
@@ -63,6 +64,7 @@ function missingSourcesOf(page: Page): string[] {
   const paths = /`((?:[a-z][a-z\d.-]*\/)*[a-z][a-z\d.-]*\.ts|(?:[a-z][a-z\d-]*\/)+)`/g;
   return Array.from(proseOf(page).matchAll(paths), ([, named = '']) => named)
     .filter((named) => !/^(?:dist|lib|node_modules)\//.test(named))
+    .filter((named) => !Object.values<string>(reservedPrefixes).includes(named))
     .filter((named) => !sources.some(({ path }) => `/${path}`.includes(`/${named}`)))
     .map((named) => `${page.path}: ${named}`);
 }
