@@ -12,6 +12,7 @@
  */
 import { resolve } from 'node:path';
 import { refuseInTransaction } from '../../api/call-context.js';
+import { infoOf } from '../../api/write-limits.js';
 import { isRaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, integer, text } from '../../base/options/options.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
@@ -78,7 +79,7 @@ export async function exportSnapshot(
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   checkBackupPath('path', target);
-  refuseInTransaction(parts.client.info().client, 'store.exportSnapshot');
+  refuseInTransaction(infoOf(parts.client)?.client ?? parts.client, 'store.exportSnapshot');
   const late = (): Error => timedOut('the snapshot export to finish', timeoutMs);
   using deadline = new CallDeadline({ clock: timeoutClock, signals: [signal], timeoutMs, late });
   const endMs = timeoutClock.nowMs() + timeoutMs;
