@@ -32,7 +32,7 @@ export type ReservedName = NameOf<(typeof reservedPrefixes)[keyof typeof reserve
 type NameOf<Prefix> = Prefix extends `${infer Name}/` ? Name : never;
 
 const reserved = Object.values(reservedPrefixes).map((prefix) => {
-  const start = new TextEncoder().encode(prefix);
+  const start = new Uint8Array(Buffer.from(prefix));
   return { start, end: afterPrefix(start) as Uint8Array };
 });
 

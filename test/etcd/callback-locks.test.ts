@@ -40,6 +40,7 @@ test.serial(
     const add = (some, options) =>
       some.reduce((write, [key]) => write.increment(key), store.atomic()).commit(options);
     const locked = (write) => etcd.until(store.withLock('m', async () => await write()));
+    await etcd.until(store.setMany(entries));
 
     for (const write of [keep, add]) {
       const error = await t.throwsAsync(locked(() => write(entries, {})));

@@ -94,7 +94,7 @@ onEachStore('a failed job keeps its error, and can be retried or removed', async
 });
 
 onEachStore(
-  'adding a job with an existing id does nothing in any state, and the id is free after completion',
+  'adding a job with an existing id does nothing until that job has completed or failed',
   async (t, store) => {
     const queue = openQueue(store, 'q');
     const add = async (id, options = {}) => (await queue.add(0, { id, ...options })).added;
@@ -116,7 +116,7 @@ onEachStore(
     t.deepEqual(seen, Array(3).fill([false, 'active', false]));
     t.deepEqual(await queue.counts(), { ...none, delayed: 1, failed: 1 });
     const ids = ['a', 'later', 'b/c', generated];
-    t.deepEqual(await Promise.all(ids.map((id) => add(id))), [false, false, true, true]);
+    t.deepEqual(await Promise.all(ids.map((id) => add(id))), [true, false, true, true]);
   },
 );
 

@@ -71,8 +71,8 @@ const otherCalls: Record<string, [outcome: unknown, (store) => unknown]> = {
   move: [
     62,
     async (store) => {
-      await fill(store, 100);
-      return (await store.atomic().move({ prefix: 'k', limit: 100 }, 'to/').commit()).moved.length;
+      await store.setMany(pairs(100).map(([key, value]) => [`m/${key}`, value]));
+      return (await store.atomic().move({ prefix: 'm/', limit: 100 }, 'to/').commit()).moved.length;
     },
   ],
   'unawaited small and large writes to one key': [
