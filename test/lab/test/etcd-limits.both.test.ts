@@ -9,7 +9,8 @@ import { test } from '../../support/soak.js';
 import { byHand } from './programs.js';
 
 const etcd = etcdOfFile(quickEtcd);
-const keys = (count: number, prefix = 'k') => Array.from({ length: count }, (_, at) => prefix + at);
+const keys = (count: number, prefix = 'k:') =>
+  Array.from({ length: count }, (_, at) => prefix + at);
 const pairs = (count: number, prefix?: string) => keys(count, prefix).map((key) => [key, 1]);
 const bytes = (mebibytes: number) => new Uint8Array(mebibytes * 2 ** 20);
 
@@ -37,8 +38,8 @@ const sizedCalls: Record<string, [most: number, (store, n: number) => Promise<un
     async (store, n) => {
       await fill(store, n);
       await store.transaction(async (tx) => {
-        await tx.get('k0');
-        tx.set('sum', await tx.count({ prefix: 'k' }));
+        await tx.get('k:0');
+        tx.set('sum', await tx.count({ prefix: 'k:' }));
       });
     },
   ],
@@ -71,8 +72,8 @@ const otherCalls: Record<string, [outcome: unknown, (store) => unknown]> = {
   move: [
     62,
     async (store) => {
-      await store.setMany(pairs(100).map(([key, value]) => [`m/${key}`, value]));
-      return (await store.atomic().move({ prefix: 'm/', limit: 100 }, 'to/').commit()).moved.length;
+      await fill(store, 100);
+      return (await store.atomic().move({ prefix: 'k:', limit: 100 }, 'to/').commit()).moved.length;
     },
   ],
   'unawaited small and large writes to one key': [
