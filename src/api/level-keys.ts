@@ -13,7 +13,7 @@ import { keyText } from './key-range.js';
 import type { Key } from './store.js';
 
 const { level } = reservedPrefixes;
-const levelBytes = new TextEncoder().encode(level);
+const levelBytes = Buffer.from(level);
 
 /** Runs writes of the Level adapter, or of a tool that copies records. They may pass any wrapper. */
 export function asRecordWriter<T>(write: () => Promise<T>): Promise<T> {
