@@ -12,7 +12,7 @@ import { frameworkMajors } from '../../../src/features/adapters/framework-versio
 import { KeyvStore } from '../../../src/features/adapters/keyv.js';
 import type { Store } from '../../../src/index.js';
 import { addPackages, link, root, run, unpacked } from '../../package/project.js';
-import { countAll } from '../../support/whole-store.js';
+import { allKeys, countAll } from '../../support/whole-store.js';
 import { keyvOf } from './keyv-versions.js';
 import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
 
@@ -70,7 +70,7 @@ onEachStore(
 
     await Promise.all([a.set('k', 1), b.set('k', 2), c.set('k', 3)]);
 
-    const keys = await listOf(store.keys({ prefix: 'keyv' }));
+    const keys = await listOf(allKeys(store));
     t.deepEqual(keys, ['keyv//a::k', 'keyv//b::k', 'keyv//c-k']);
     t.deepEqual([await c.has('k'), adapter instanceof KeyvStore], [true, true]);
     await a.clear();

@@ -122,7 +122,8 @@ test.serial(
     const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
     for (const name of 'ab')
       await setAll(openCache(earlier, name, { bytesMax: mebibyte }), keysOf('k', 60));
-    for await (const { key, value } of earlier.entries()) await store.set(key, value);
+    for await (const { key, value } of earlier.entries({ prefix: 'balsa-cache/' }))
+      await store.set(key, value);
     const fill = async () => {
       for (const key of keysOf('order/', 100)) await store.set(key, 'x'.repeat(5_000));
     };
@@ -172,7 +173,8 @@ for (const [name, leave] of Object.entries(deadBytes)) {
     const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 400_000 })];
     await setAll(openCache(earlier, 'idle', { bytesMax: mebibyte }), keysOf('k', 100));
     const orderBytes = await leave(openCache(earlier, 'other', { bytesMax: mebibyte }), earlier);
-    for await (const { key, value } of earlier.entries()) await store.set(key, value);
+    for await (const { key, value } of earlier.entries({ prefix: 'balsa-cache/' }))
+      await store.set(key, value);
     await store.set('order', 'x'.repeat(orderBytes));
     await until(async () => (await usageOf(store)).storeBytes > 300_000);
 

@@ -124,7 +124,8 @@ async function withBothLayouts(t, options = {}) {
   const { prefix, state } = space.keys;
   // The cache is filled elsewhere, so that its handle does not convert it.
   await setAll(cacheOf(earlier, 100_000), ['k']);
-  for await (const { key, value } of earlier.entries()) await store.set(key, value);
+  for await (const { key, value } of earlier.entries({ prefix: 'balsa-cache/' }))
+    await store.set(key, value);
   const record = await store.get(`${prefix}e/k`);
   await store.setMany(keysOf(`${prefix}e/old`, 60).map((key) => [key, record]));
   await store.setMany(['o/1-1', 'p/1', 'x/1-1'].map((path) => [prefix + path, '']));

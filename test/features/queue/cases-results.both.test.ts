@@ -145,7 +145,7 @@ soak(
   "progress() after a job has completed leaves no key and does not reserve the job's id (Bull 2286)",
   staged(async (t, { queue, store, work, drained }) => {
     const jobs = [];
-    const countKeys = () => store.count({ prefix: 'balsa-queue' });
+    const countKeys = () => store.count({ prefix: 'balsa-queue/' });
     await work('a', (job) => {
       jobs.push(job);
       for (const step of upTo(job.data)) void job.progress(step);

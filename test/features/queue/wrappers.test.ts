@@ -119,7 +119,7 @@ test("a tx is rejected only if its info() and the store's info() identify differ
   await t.throwsAsync(add(wrap(store, ['atomic']), wrap(other, ['tx'])), { message });
 
   t.deepEqual(await openQueue(store, 'q').counts(), { ...none, waiting: 3 });
-  t.is(await other.count(), 0);
+  t.is(await other.count({ prefix: 'balsa-queue/' }), 0);
 });
 
 test('in a simulation, a store and its tx return the same info()', (t) =>

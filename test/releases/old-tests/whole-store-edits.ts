@@ -16,6 +16,7 @@ const count = countOf('store');
 const keys = { 'store.keys()': chained('store.keys(range)') };
 const entries = { 'store.entries()': chained('store.entries(range)') };
 const deletion = { "store.delete({ prefix: '' })": each('store.delete(range)') };
+const cacheCopy = { 'earlier.entries()': "earlier.entries({ prefix: 'balsa-cache/' })" };
 /** No single watch sees all records, so the old helper polls. */
 const polling = {
   'store.watch({}, { since: revision })':
@@ -38,6 +39,8 @@ export const wholeStoreEdits: Record<string, Record<string, string>> = {
   'features/adapters/socket-io/handshakes.test': { "{ prefix: '' }": "{ prefix: 'socket.io/' }" },
   'features/adapters/stores': { ...count, ...entries, ...deletion, ...polling },
   'features/adapters/unstorage.test': count,
+  'features/cache/costs.both.test': cacheCopy,
+  'features/cache/stored.both.test': cacheCopy,
   'features/cache/engines.both.test': count,
   'features/cache/eviction.both.test': count,
   'features/queue/engines.both.test': keys,

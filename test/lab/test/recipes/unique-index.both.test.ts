@@ -67,8 +67,9 @@ isFound(
   /a wrong user is found/,
   users({ ...recipe, findUser: findWithTwoGets }),
 );
-holds(
-  'addresses stay unique even if the transaction reads with store.get() @slow',
+isFound(
+  'a transaction that reads with store.get()',
+  /Use tx\.get\(\)/,
   users(recipeOf(['tx.get(emailKey(user.email))', 'store.get(emailKey(user.email))'])),
 );
 isFound(
