@@ -34,7 +34,7 @@ test('jobs() with reverse lists the same jobs backwards, for every state and pag
     queue.work(handler, { concurrency: 5 });
     await sleep(1_000);
     await five('later', { delayMs: 3_600_000 });
-    for (const group of [undefined, 'a', 'b']) await five('waits', { group });
+    for (const group of [null, 'a', 'b']) await five('waits', { group });
     // Meanwhile the worker admits the first job of each group.
     t.is((await queue.jobs('waiting')).jobs.length, 15);
     await sleep(1_000);
