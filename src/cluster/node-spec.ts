@@ -234,7 +234,14 @@ function deviceOf(directory: string): number | undefined {
   }
 }
 
-type Derived = 'preVote' | 'checkQuorum' | 'leaseDriftTicks' | 'inflightEntriesMax' | 'inflightBytesMax' | 'appendBytesMax' | 'uncommittedBytesMax';
+type Derived =
+  | 'preVote'
+  | 'checkQuorum'
+  | 'leaseDriftTicks'
+  | 'inflightEntriesMax'
+  | 'inflightBytesMax'
+  | 'appendBytesMax'
+  | 'uncommittedBytesMax';
 
 /** Returns the options of the Raft core, with times converted to ticks. */
 export function raftOptionsOf(

@@ -198,7 +198,14 @@ const limits = limitsOf({
 });
 
 function rowOf(name: string, doc: string): ReturnType<typeof optionRow> {
-  const option = { name, doc, source: '', isOptional: true, type: ['number | undefined'], fields: [] };
+  const option = {
+    name,
+    doc,
+    source: '',
+    isOptional: true,
+    type: ['number | undefined'],
+    fields: [],
+  };
   return optionRow(option, limits.get(name));
 }
 

@@ -8,7 +8,6 @@
 
 import { describe, nameAdvice } from '../../base/options/options.js';
 import { printable } from '../../base/runtime/printable.js';
-import { overwrite } from './store/overwrite.js';
 import {
   type Arguments,
   amountIn,
@@ -22,6 +21,7 @@ import {
 } from './console-line.js';
 import type { LiveCluster, LiveStore } from './live-cluster.js';
 import { changeableKey, codecOf } from './store/key-changes.js';
+import { overwrite } from './store/overwrite.js';
 import { previewOf, textOf } from './store/value-text.js';
 
 type ConsoleStore = LiveStore & Pick<LiveCluster, 'client'>;

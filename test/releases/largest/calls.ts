@@ -42,7 +42,7 @@ export const calls: Record<string, (stage, size: number) => Promise<unknown>> = 
   'lock: name': async ({ store }, size) => (await store.lock(text(size), { ttlMs })).release(),
   'once: key': ({ store }, size) => store.set('k', 1, { once: text(size) }),
   'once: bytes of the result': ({ store }, size) =>
-    store.transaction(() => text(size), { once: 'o' }),
+    store.transaction(() => text(size), { once: { key: 'o', fingerprint: null } }),
 };
 
 const writes = {
