@@ -58,6 +58,9 @@ export const precondition = 'precondition';
 /** The error of a write that was rejected because a different write used its `onceKey`. */
 export const keyUsed = 'key used';
 
+/** The `error` of a transaction that was rejected because it used `keepTtl` on a missing key. */
+export const noTtl = 'no TTL to keep';
+
 /**
  * One event in a history of client operations: the start (`invoke`) or the completion of a call.
  *

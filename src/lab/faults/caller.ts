@@ -22,7 +22,7 @@ import type {
 } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import type { Clock } from '../../base/time/clock.js';
-import { keyUsed, precondition } from '../check/event.js';
+import { keyUsed, noTtl, precondition } from '../check/event.js';
 import { isRead, type SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
@@ -285,7 +285,10 @@ function failureOf(
   if (!isRaftError(error)) throw error;
   const response = { type, error: error.code } as const;
   if (onlyReads) return { answer: response };
-  if (onceKey && error.code === 'RAFT_INVALID_OPTION' && error.details['option'] !== 'keepTtl') {
+  if (request.isInteractive && error.details['option'] === 'keepTtl') {
+    return { answer: { type: 'fail', error: noTtl } };
+  }
+  if (onceKey && error.code === 'RAFT_INVALID_OPTION') {
     return { answer: { type: 'fail', error: keyUsed } };
   }
   if (error.details.outcome !== 'rejected') {

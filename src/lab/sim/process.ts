@@ -8,7 +8,7 @@
  * completes as `ok`, as `fail` (it certainly had no effect) or as `info` (its outcome is unknown).
  */
 import type { ReadOptions } from '../../api/store.js';
-import { type HistoryEvent, keyUsed, precondition } from '../check/event.js';
+import { type HistoryEvent, keyUsed, noTtl, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
 import { Caller } from '../faults/caller.js';
 import { interrupted } from '../faults/early-end.js';
@@ -22,7 +22,7 @@ import type { PlannedOperation, Scenario } from './scenario.js';
 import type { World } from './world.js';
 
 /** Errors that the workload provokes on purpose, and that are not `RAFT_` codes. */
-const workloadErrors: readonly string[] = [precondition, keyUsed, interrupted];
+const workloadErrors: readonly string[] = [precondition, keyUsed, noTtl, interrupted];
 
 /**
  * Transient errors. With `retry`, a call that has no explicit timeout must not fail with these.

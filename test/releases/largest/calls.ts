@@ -22,7 +22,8 @@ function setAll(target, list) {
   return target;
 }
 
-const fill = (store, size: number) => Promise.all(keys(size).map((key) => store.set(key, 1)));
+/** The prefix `m` covers no reserved prefix, which would take a check of its own on etcd. */
+const fill = (store, size: number) => Promise.all(keys(size, 'm').map((key) => store.set(key, 1)));
 
 /** What the code of a transaction may do. */
 const codes = {
@@ -57,13 +58,13 @@ const writes = {
       .reduce((write, key) => write.check({ key }), store.atomic().set('done', 1))
       .commit(options),
   move: async (store, limit, options) => {
-    const write = store.atomic().move({ prefix: 'k', limit }, 'to/');
+    const write = store.atomic().move({ prefix: 'm', limit }, 'to/');
     await fill(store, limit);
     return (await write.commit(options)).moved.length === limit;
   },
   'transaction: keys of a range': async (store, size, options) => {
     await fill(store, size);
-    await store.transaction(async (tx) => tx.set('n', await tx.count({ prefix: 'k' })), options);
+    await store.transaction(async (tx) => tx.set('n', await tx.count({ prefix: 'm' })), options);
   },
 };
 for (const [what, code] of Object.entries(codes)) {
@@ -72,7 +73,8 @@ for (const [what, code] of Object.entries(codes)) {
 }
 for (const [what, write] of Object.entries(writes)) {
   calls[what] = ({ store }, size) => write(store, size, {});
-  calls[`${what}, with once`] = ({ store }, size) => write(store, size, { once: 'o' });
+  const once = what.startsWith('transaction') ? { key: 'o', fingerprint: null } : 'o';
+  calls[`${what}, with once`] = ({ store }, size) => write(store, size, { once });
   calls[`${what}, with a lock`] = async ({ store }, size) => {
     await using lock = await store.lock('lock', { ttlMs });
     return await write(store, size, { lock });
@@ -232,5 +234,5 @@ Object.assign(calls, {
   'level: batch': async ({ store, load }, size) =>
     new (await load('level')).BalsaLevel(store, { namespace: 'default' }).batch(items(size)),
   'keyv: setMany': async ({ store, load }, size) =>
-    new (await load('keyv')).KeyvStore(store).setMany(items(size)),
+    new (await load('keyv')).KeyvStore(store, { namespace: 'default' }).setMany(items(size)),
 });
