@@ -23,14 +23,18 @@ export interface Choices {
   readonly movedMax?: number;
   /** A transaction need not notice a wrong increment if it then replaces the value. */
   readonly addsLate?: boolean;
+  /** The same goes for `keepTtl` on a missing key, which only the commit can find. */
+  readonly keepsLate?: boolean;
 }
 
 export function choicesOf({ method, steps = [] }: Call): Choices[] {
   const stepOf = (name: string) => steps.find((step) => step.method === name);
   const move = stepOf('move');
-  if (!move)
-    return method === 'transaction' && stepOf('increment') ? [{}, { addsLate: true }] : [{}];
-  return [3, 2, 1].map((movedMax) => ({ movedMax }));
+  if (move) return [3, 2, 1].map((movedMax) => ({ movedMax }));
+  if (method !== 'transaction') return [{}];
+  const adds = stepOf('increment') ? [{}, { addsLate: true }] : [{}];
+  const keeps = steps.some(({ options }) => options?.keepTtl);
+  return keeps ? [...adds, ...adds.map((one) => ({ ...one, keepsLate: true }))] : adds;
 }
 
 /** The keys as one call sees them, with its own writes. */
@@ -83,8 +87,9 @@ export class Draft {
   }
 
   set(key: string, value: unknown, { ttlMs, leaseId, keepTtl } = {}): void {
-    if (keepTtl && !this.has(key)) throw 'RAFT_INVALID_OPTION';
+    if (keepTtl && !this.has(key) && !this.#choices.keepsLate) throw 'RAFT_INVALID_OPTION';
     const kept = this.writes.has(key) ? this.writes.get(key)?.end : 'kept';
+    if (keepTtl && this.writes.has(key) && !this.has(key)) throw 'RAFT_INVALID_OPTION';
     const end = ttlMs ? { ttlMs } : leaseId ? { leaseId } : keepTtl ? kept : undefined;
     this.writes.set(key, { value, end, from: key });
   }
@@ -116,6 +121,11 @@ export class Draft {
       return key;
     });
     return { moved, hasMore: this.keys({ prefix }).length > 0 };
+  }
+
+  /** Whether a write keeps the expiry of a key that is missing. */
+  get keepsNothing(): boolean {
+    return this.writes.values().some((one) => one?.end === 'kept' && !this.before.has(one.from));
   }
 
   holds({ key, revision = 0 }): boolean {
@@ -205,7 +215,9 @@ const rules = {
       if (method === 'withoutTx' || method === 'outside') return method === 'withoutTx';
       if (isRead(method) || method === 'expire' || method === 'persist')
         return rules[method](draft, args, options);
-      if (method.endsWith('Many')) return void rules[method](draft, args, options);
+      if (method === 'deleteMany') return void rules.deleteMany(draft, args);
+      if (method === 'setMany')
+        return void args[0].map(([key, value]) => draft.set(key, value, options));
       if (method === 'deleteRange') return void draft.delete(...args);
       return void draft[method](...args, options);
     }),
@@ -223,6 +235,7 @@ export function outcomeOn(draft: Draft, call: Call): { result?: unknown; code?: 
   try {
     const result = rules[call.method](draft, call.args, call.options ?? {}, call.steps);
     for (const key of draft.writes.keys()) draft.get(key);
+    if (draft.keepsNothing) throw 'RAFT_INVALID_OPTION';
     return { result };
   } catch (code) {
     if (typeof code !== 'string') throw code;
