@@ -45,7 +45,8 @@ export const upgradeSteps: Record<string, Edits> = {
       "cas('d', 4, undefined,": "cas('d', 4, Symbol.for('balsa.deletion'),",
     },
   },
-  'ttlMs, keepTtl and the amount of increment cannot be undefined': {
+  'ttlMs, keepTtl, group and the amount of increment cannot be undefined': {
+    'features/queue/pages.test': { "[undefined, 'a', 'b']": "[null, 'a', 'b']" },
     'api/suite/arguments': {
       'ttlMs: undefined, keepTtl: undefined, lock': 'lock',
     },
@@ -75,6 +76,9 @@ export const upgradeSteps: Record<string, Edits> = {
         "{ key: name, ...(name === 'transaction' && { fingerprint: 1 }), onRepeat",
       'await call(key, key)':
         "await call(key === 'transaction' ? { key, fingerprint: { amount: 10 } } : key, key)",
+    },
+    'api/suite/destructuring': {
+      "{ once: 'destructured' }": "{ once: { key: 'destructured', fingerprint: null } }",
     },
     'cluster/limits/full-store.both.test': {
       "count, { once: 'x',": "count, { once: { key: 'x', fingerprint: null },",
@@ -182,6 +186,9 @@ export const exceptions: Record<string, string[]> = {
     'keepTtl stays correct if keys are deleted and created between the attempts of a write*',
     "*keepTtl and increment() take the transaction's earlier writes to the key into account*",
   ],
+  'a dropped job: a failed job kept its id': [
+    'adding a job with an existing id does nothing in any state*',
+  ],
   'a dropped write: a transaction was recorded without a fingerprint': [
     'each kind of write stores the same idempotency record as release 0.3.0*',
   ],
@@ -208,6 +215,7 @@ export const exceptions: Record<string, string[]> = {
   ],
   'a guess from stack traces: a read on the store joined the transaction around it': [
     '*transactions that read through the store instead of tx*',
+    'addresses stay unique even if the transaction reads with store.get()*',
     '*a transaction is retried if what it read with store.*',
     '*during a flood of other reads, a transaction still detects*',
     '*shortly after a flood of other reads, nested reads are checked*',

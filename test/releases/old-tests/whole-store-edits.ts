@@ -31,6 +31,12 @@ export const wholeStoreEdits: Record<string, Record<string, string>> = {
   },
   // The narrower range skips no reserved prefix, each of which would take a check.
   'etcd/guards.both.test': { "{ prefix: 'k'": "{ gte: 'k', lt: 'ka'" },
+  'lab/test/etcd-limits.both.test': {
+    "prefix = 'k')": "prefix = 'k:')",
+    "tx.get('k0')": "tx.get('k:0')",
+    "count({ prefix: 'k' })": "count({ prefix: 'k:' })",
+    "prefix: 'k', limit: 100": "prefix: 'k:', limit: 100",
+  },
   'features/adapters/bounded.both.test': { ...count, ...keys, ...deletion },
   'features/adapters/express-rate-limit.both.test': count,
   'features/adapters/express-session.both.test': count,
