@@ -156,7 +156,7 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
     );
     return [...locks, ...leases].some((one) => mayEnd(one, { ...facts, ...moment })) ? [state] : [];
   }
-  const first = state.firsts[onceName(once)];
+  const first = isUnsent(call) ? undefined : state.firsts[onceName(once)];
   const repeats = first ? afterRepeat(facts, state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
   const notDone = outcome?.done === false ? [state] : [];
@@ -184,7 +184,7 @@ function fitsLaterRepeats(facts: Facts, state: State, name: string, { untilMs }:
   const first = state.firsts[name];
   if (!first) return true;
   return (facts.keyedWrites ?? [])
-    .filter(({ call }) => onceName(call.options.once) === name)
+    .filter(({ call }) => onceName(call.options.once) === name && !isUnsent(call))
     .filter(({ sentMs, outcome }) => (outcome.beginMs ?? sentMs) > untilMs)
     .filter(({ outcome }) => outcome.endMs < first.keptUntilMs)
     .every((repeat) => afterRepeat(facts, state, repeat, first).length > 0);
@@ -286,19 +286,17 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
     : [remembered];
 }
 
+/** A numbered write without keys only asks for the revision, so its number plays no part. */
+function isUnsent({ options, steps, args, handle }): boolean {
+  return !!options?.once?.session && (steps ?? args[0]).length === 0 && !options.lock && !handle;
+}
+
 /** Records a first use of `once`. A failure leaves a key unused, but uses up a serial number. */
 function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, expected): State {
   const { once } = call.options ?? {};
   const hasFailed = expected.code || (call.method === 'atomic' && !expected.result.succeeded);
   if (!isRepeated || (hasFailed && !once.session)) return state;
-  // A write without keys only asks for the revision.
-  if (
-    once.session &&
-    (call.steps ?? call.args[0]).length === 0 &&
-    !call.options.lock &&
-    !call.handle
-  )
-    return state;
+  if (isUnsent(call)) return state;
   const first = {
     method: call.method,
     args: argumentsOf(call),
