@@ -23,18 +23,17 @@ export interface Choices {
   readonly movedMax?: number;
   /** A transaction need not notice a wrong increment if it then replaces the value. */
   readonly addsLate?: boolean;
-  /** The same goes for `keepTtl` on a missing key, which only the commit can find. */
+  /** The same goes for `keepTtl` on a missing key. A wrong increment may also be reported first. */
   readonly keepsLate?: boolean;
 }
 
 export function choicesOf({ method, steps = [] }: Call): Choices[] {
   const stepOf = (name: string) => steps.find((step) => step.method === name);
-  const move = stepOf('move');
-  if (move) return [3, 2, 1].map((movedMax) => ({ movedMax }));
-  if (method !== 'transaction') return [{}];
-  const adds = stepOf('increment') ? [{}, { addsLate: true }] : [{}];
+  let choices: Choices[] = [{}];
+  if (stepOf('move')) choices = [3, 2, 1].map((movedMax) => ({ movedMax }));
+  else if (method === 'transaction' && stepOf('increment')) choices.push({ addsLate: true });
   const keeps = steps.some(({ options }) => options?.keepTtl);
-  return keeps ? [...adds, ...adds.map((one) => ({ ...one, keepsLate: true }))] : adds;
+  return keeps ? [...choices, ...choices.map((one) => ({ ...one, keepsLate: true }))] : choices;
 }
 
 /** The keys as one call sees them, with its own writes. */
@@ -87,7 +86,7 @@ export class Draft {
   }
 
   set(key: string, value: unknown, { ttlMs, leaseId, keepTtl } = {}): void {
-    if (keepTtl && !this.has(key) && !this.#choices.keepsLate) throw 'RAFT_INVALID_OPTION';
+    if (keepTtl && !this.has(key) && !this.keepsLate) throw 'RAFT_INVALID_OPTION';
     const kept = this.writes.has(key) ? this.writes.get(key)?.end : 'kept';
     if (keepTtl && this.writes.has(key) && !this.has(key)) throw 'RAFT_INVALID_OPTION';
     const end = ttlMs ? { ttlMs } : leaseId ? { leaseId } : keepTtl ? kept : undefined;
@@ -121,6 +120,10 @@ export class Draft {
       return key;
     });
     return { moved, hasMore: this.keys({ prefix }).length > 0 };
+  }
+
+  get keepsLate(): boolean {
+    return this.#choices.keepsLate === true;
   }
 
   /** Whether a write keeps the expiry of a key that is missing. */
@@ -197,6 +200,10 @@ const rules = {
     const kept = steps.filter(({ options }) => options?.keepTtl).map(({ args }) => args[0]);
     if (checks.some(({ key, revision }) => !revision && kept.includes(key)))
       throw 'RAFT_INVALID_OPTION';
+    if (draft.keepsLate && checks.every((check) => draft.holds(check))) {
+      for (const { method, args } of steps)
+        if (method === 'increment') new Draft(draft.before).increment(...args);
+    }
     if (!checks.every((check) => draft.holds(check)) || !kept.every((key) => draft.has(key))) {
       const entries = checks.map(({ key }) => draft.before.get(key));
       return { succeeded: false, entries, ...(hasMove && { moved: [], hasMore: false }) };
