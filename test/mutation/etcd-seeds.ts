@@ -2,10 +2,12 @@
  * Provides `runSeeds` for etcd mutants: it runs generated programs against the simulated etcd and
  * names the violated invariant. This file runs inside the mutated copy of the source (see copy.ts).
  */
+import type { SeedsTask } from '../../src/lab/sim/simulation.js';
+import { DrivenEtcd } from '../etcd/simulated/driven.js';
 import { runGenerated } from '../etcd/simulated/generated.js';
 import { generatedSeeds } from './generated-seeds.js';
 
-export const runSeeds = generatedSeeds(
+const runGeneratedSeeds = generatedSeeds(
   (seed) => runGenerated('store', seed, 20),
   [
     [/^the model cannot/, 'a model explains all calls'],
@@ -15,3 +17,22 @@ export const runSeeds = generatedSeeds(
     [/^/, 'a watch has each change once, and in order'],
   ],
 );
+
+/** Generated programs rarely lose the response to a write that has no idempotency key. */
+async function isLostWriteRepeated(): Promise<boolean> {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client();
+  const store = await etcd.until(client.open({ exactlyOnce: false }));
+  const lose = (direction) => (direction === 'reply' && client.hazards.delete(lose) ? Infinity : 0);
+  client.hazards.add(lose);
+  await etcd.until(store.set('a', 1).catch(() => undefined));
+  const { version } = await etcd.until(store.entry('a'));
+  await etcd.until(store.close());
+  return version > 1;
+}
+
+export async function runSeeds(task: SeedsTask): Promise<object[]> {
+  if (!(await isLostWriteRepeated())) return await runGeneratedSeeds(task);
+  const violation = { invariant: 'a write is applied at most once', text: 'it was applied twice' };
+  return [{ seed: task.firstSeed, counts: { simulatedMs: 0 }, violation }];
+}

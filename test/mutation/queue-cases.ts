@@ -49,6 +49,20 @@ export const cases = {
     assert.deepEqual(started, [1, 2]);
   },
 
+  'finish commits nothing once the job is gone': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    const finished = gate();
+    await queue.add(1);
+    const worker = queue.work(async (job) => {
+      await cluster.delete({ prefix: 'balsa-queue/v1/q/active/' });
+      await job.finish((tx) => tx.set('paid', true)).finally(finished.open);
+    });
+    worker.on('error', ignore);
+    await finished;
+    await worker.close();
+    assert.equal(await cluster.has('paid'), false);
+  },
+
   'a living worker keeps its job': async ({ cluster }) => {
     const queue = openQueue(cluster, 'q');
     await queue.add(1);
