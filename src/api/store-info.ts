@@ -1,8 +1,9 @@
 /**
  * Builds the frozen object that `store.info()` returns: the store's engine, codec and size limits.
  */
+
+import { type CodecName, codecs } from '../protocol/codecs.js';
 import { codecNames } from '../protocol/once-record.js';
-import { type CodecName, codecs } from './codec.js';
 import { LateWrites, lateWritesKey } from './late-writes.js';
 import type { StoreInfo } from './store.js';
 import type { WriteLimits } from './write-limits.js';
