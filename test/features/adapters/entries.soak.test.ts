@@ -69,7 +69,8 @@ test('an adapter loaded with require() works on a store loaded with import, and 
       for (const [entry, name] of ${names}) {
         const Adapter = (await other('balsa/' + entry))[name];
         try { new Adapter(7); } catch (error) { console.log(error instanceof RaftError); }
-        made.push(new Adapter(entry === 'unstorage' ? { store } : store));
+        const options = entry.endsWith('session') ? {} : { namespace: 'default' };
+        made.push(entry === 'unstorage' ? new Adapter({ store, ...options }) : new Adapter(store, options));
       }
       const [limiter, sessions, keyv, db, fastify, driver, adapter] = made;
       limiter.init({ windowMs: 60000 });
