@@ -9,10 +9,14 @@ export const queueName = 'q';
 
 export const queueOf = ({ handles }: Client) => handles.get(queueName);
 
-/** Identifies a job. A scheduled job is identified by its due time. */
-export function identityOf({ data, schedule, addedAt }): Pick<Data, 'key' | 'token'> {
-  const own = `${schedule}@${addedAt}`;
-  return schedule === undefined ? { key: data.key, token: data.token } : { key: own, token: own };
+/**
+ * Identifies a job. A scheduled job is identified by its due time. The id that a failed job gets
+ * when it gives up its own is a new key for the model.
+ */
+export function identityOf({ id, data, schedule, addedAt }): Pick<Data, 'key' | 'token'> {
+  const token = schedule === undefined ? data.token : `${schedule}@${addedAt}`;
+  if (id?.startsWith('failed-')) return { key: id, token };
+  return { key: schedule === undefined ? data.key : token, token };
 }
 
 /** The job fields in an event. All jobs from one `schedule` call have the same `origin`. */

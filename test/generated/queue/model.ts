@@ -168,13 +168,21 @@ function answerOf(job: Job | undefined): object | undefined {
 /** For each operation, a function that returns the possible states after it. */
 const steps = {
   add(state: State, add) {
-    // A failed job gives up its id. It is no longer a job of this id, so `rests.ts` checks that it stays.
+    // A failed job gives up its id. `rests.ts` checks that it stays, and `arrive` continues its life.
     if (currentOf(state) && currentOf(state).state !== 'failed' && !add.replace)
       return !add.isUnknown && add.result === false ? [state] : [];
     if (!gives(add, true)) return [];
     const job = added(add.data, [add.beginMs, add.latestMs ?? add.endMs]);
     const marks = marked(state, add.mark);
     return [state.job?.state === 'active' ? { job: state.job, heir: job, marks } : { job, marks }];
+  },
+  /** A failed job gets this id, because another job has taken its own. */
+  arrive(state: State, { info, options, endedMs }) {
+    if (state.job || info.state !== 'failed') return [];
+    const { token, attempts, error, progress, dueAtMs } = info;
+    const dueMs = [dueAtMs - roundingMs, dueAtMs + roundingMs];
+    const past = { state: 'failed', attempts, error, progress, dueMs, endedMs };
+    return [{ ...state, job: { ...added({ token, options }, dueMs), ...past } }];
   },
   /** A job that was claimed before a `replace` still runs before its heir. */
   start(state: State, { token, attempt, attemptsMax, group, handle }) {

@@ -14,14 +14,17 @@ export const changes = /^queue\.(?:retry|remove|cancel)$/;
 /** `keys`: the key of each id. `marks`: the values that the store has at the end. */
 export function jobOperations(history: History, { keys, runs, marks }): Map<string, Operation[]> {
   const byKey = new Map<string, Operation[]>();
-  const tokens = new Map<string, string>();
+  /** The key whose model accounts for each mark. */
+  const owners = new Map<string, string>();
   const scheduled = new Map<string, object>();
+  const arrivals = arrivalsIn(history);
   const push = (key: string, operation: object) =>
     byKey.set(key, [...(byKey.get(key) ?? []), operation]);
   const sees = (job, options) => {
-    tokens.set(job.token, job.key);
-    if (job.schedule !== undefined) scheduled.set(job.key, { ...job, options });
+    if (job.schedule !== undefined && !arrivals.has(job.key))
+      scheduled.set(job.key, { ...job, options });
   };
+  for (const [key, arrival] of arrivals) push(key, arrival);
   // A completed job is still listed if its `finish` has given its id to another job.
   const givers = [...runs.values()].filter(({ finishing }) => finishing?.next);
   const isFormer = ({ isOfList, info }) =>
@@ -35,12 +38,14 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
     for (const [key, operation] of operationsOf(made, keys, history))
       if (!isFormer(operation)) push(key, operation);
     for (const info of infosIn(made)) sees({ ...info, ...identityOf(info) }, info.data?.options);
-    for (const data of addedBy(made)) sees(data);
+    for (const { token, key } of addedBy(made)) owners.set(`added/${token}`, key);
     const { method, handle, args } = made.call;
-    if (changes.test(method)) tokens.set(handle, keys.get(args[0]) ?? args[0]);
+    if (changes.test(method)) owners.set(`changed/${handle}`, keys.get(args[0]) ?? args[0]);
   }
   for (const run of runs.values()) {
-    const { key, options } = run.start;
+    const { key, token, options } = run.start;
+    // A job that has finished cannot fail, and so cannot move to another key.
+    owners.set(`finished/${token}`, key);
     for (const operation of operationsOfRun(run)) push(key, operation);
     for (const operation of operationsOfProgress(run, shown)) push(key, operation);
     sees(run.start, options);
@@ -56,7 +61,7 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
     push(key, { type: 'add', data: { token, options }, isUnknown: true, ...times });
   }
   for (const [key, operations] of byKey) {
-    const own = marks.list.filter((mark) => tokens.get(mark.split('/')[1]) === key);
+    const own = marks.list.filter((mark) => owners.get(mark) === key);
     // A call whose marker key is missing did not commit. The search would only find that out last.
     const open = operations.filter(
       ({ isUnknown, mark }) => !isUnknown || !mark || own.includes(mark),
@@ -67,7 +72,7 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
       { type: 'marks', marks: own, isRead: true, ...marks.times },
     ]);
   }
-  const strange = marks.list.find((mark) => !tokens.has(mark.split('/')[1]));
+  const strange = marks.list.find((mark) => !owners.has(mark));
   if (strange) history.fail(`${strange} was written, but its call was rejected`);
   return byKey;
 }
@@ -92,8 +97,36 @@ export function infosIn({ call, outcome }: Made): object[] {
   return call.method === 'queue.job' && outcome.result ? [outcome.result] : [];
 }
 
-/** False for a failed job whose id another job has taken. */
-export const hasOwnId = ({ originalId }): boolean => originalId === undefined;
+/**
+ * A failed job appears under a generated id when another job takes its own. No call can name that
+ * id before a read has shown it, so the first such read shows the job as it arrived.
+ */
+function arrivalsIn({ calls, dateToNowMs }: History): Map<string, object> {
+  const arrivals = new Map<string, object>();
+  const reads = calls.filter((made) => infosIn(made).length > 0);
+  for (const made of reads.sort((a, b) => a.outcome.endMs - b.outcome.endMs)) {
+    for (const one of infosIn(made).filter(({ originalId }) => originalId !== undefined)) {
+      arrivals.getOrInsert(one.id, {
+        ...timesOf(made),
+        type: 'arrive',
+        info: infoOf(one, dateToNowMs),
+        options: one.data?.options,
+        endedMs: one.failedAt + dateToNowMs,
+      });
+    }
+  }
+  return arrivals;
+}
+
+/** The fields of a job that the model checks. */
+function infoOf(job, dateToNowMs: number): object {
+  const { state, attempts, error, priority, attemptsMax, dueAt, group, progress, result } = job;
+  const { token } = identityOf(job);
+  return {
+    ...{ token, state, attempts, error: error?.code, priority, attemptsMax },
+    ...{ group, progress, result, dueAtMs: dueAt + dateToNowMs },
+  };
+}
 
 function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
   const { method, args, options = {}, handle } = made.call;
@@ -116,13 +149,9 @@ function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
   const read = { ...common, type: 'read', isRead: true };
   if (method === 'queue.result') yield [key, { ...read, type: 'result' }];
   if (method === 'queue.job' && !common.result) yield [key, read];
-  for (const one of infosIn(made).filter(hasOwnId)) {
-    const { state, attempts, error, priority, attemptsMax, dueAt, group, progress, result } = one;
-    const { key, token } = identityOf(one);
-    const info = {
-      ...{ token, state, attempts, error: error?.code, priority, attemptsMax },
-      ...{ group, progress, result, dueAtMs: dueAt + dateToNowMs },
-    };
+  for (const one of infosIn(made)) {
+    const { key } = identityOf(one);
+    const info = infoOf(one, dateToNowMs);
     yield [
       key,
       { ...read, made: undefined, result: undefined, info, isOfList: method === 'queue.jobs' },

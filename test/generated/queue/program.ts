@@ -15,7 +15,7 @@ import { faultOfCrash, faultOfRound } from './events.js';
 import { faultOfGroups, graceEndOf } from './groups.js';
 import { identityOf, markPrefix } from './handlers.js';
 import { jobModel, roundingMs, scheduleModel } from './model.js';
-import { addedBy, hasOwnId, infosIn, jobOperations, scheduleOperations } from './operations.js';
+import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
 import { faultOf, hasCalled, type Sight } from './rests.js';
 import { faultOfRules } from './rules.js';
 import { holdMsOf, stallsOf } from './stalls.js';
@@ -314,7 +314,7 @@ class QueueProgram implements Program {
       const jobs = [...infosIn(made).map(identityOf), ...(result ? addedBy(made) : [])];
       for (const { token } of jobs.filter((one) => !this.#storedAt.has(one.token)))
         this.#storedAt.set(token, endMs - this.#run.history.dateToNowMs);
-      for (const info of infosIn(made).filter(hasOwnId)) this.#learn(info.id, identityOf(info).key);
+      for (const info of infosIn(made)) this.#learn(info.id, identityOf(info).key);
       for (const [at, { key }] of result ? addedBy(made).entries() : [])
         this.#learn(result.id ?? result[at], key);
     }
