@@ -74,10 +74,12 @@ soak('two poison jobs both fail, and no other job does', (t) =>
 soak('a job in its last attempt completes even if a poison job is added while it runs', (t) =>
   virtually(async (world) => {
     await world.queue.add('flaky');
+    let added: Promise<unknown> | undefined;
     const run = async (job, kill) => {
       if (job.data === 'flaky' && job.attempt < 3) throw new Error('not yet');
       await sleep(500);
-      if (job.data === 'flaky') await world.queue.add('poison', { id: 'once' });
+      added ??= world.queue.add('poison');
+      await added;
       await long(job, kill);
     };
 
