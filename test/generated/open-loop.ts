@@ -56,10 +56,13 @@ export function drawPlan(seed: number, workload: WorkloadName): OpenLoopPlan {
   // Calls that take turns on one key or lock, and jobs, would be overloaded by long round trips.
   const takesTurns = /transactions on one|one name|jobs/.test(workload);
   const delayMs = (): number => prng.pick([0, 0, takesTurns ? 0.25 : 15]);
+  // Transactions on one key commit one after another, every 9 ms or so. With a shorter gap than
+  // this, too little capacity is left to work off a timeout's backlog within `drainMs`.
+  const gapMsMin = workload === 'transactions on one key' ? 25 : 0;
   return {
     workload,
     outage: prng.pick(Object.keys(outages)),
-    gapMs: prng.pick([takesTurns ? 12 : 4, 12, 20, 40, 150, 700]),
+    gapMs: Math.max(gapMsMin, prng.pick([takesTurns ? 12 : 4, 12, 20, 40, 150, 700])),
     isIrregular: prng.chance(0.5),
     startsInOutage: prng.chance(0.3),
     requestTimeoutMs: prng.pick([400, 1_000, 5_000]),
