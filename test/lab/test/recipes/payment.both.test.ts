@@ -32,7 +32,7 @@ holds(
 );
 
 isFound(
-  'a payment whose idempotency key has no fingerprint',
+  'a payment whose fingerprint leaves out the amount',
   /an answer is wrong/,
-  payments(functionOf('pay', [', fingerprint: { amount }', ''])),
+  payments(functionOf('pay', ['fingerprint: { amount }', "fingerprint: 'payment'"])),
 );
