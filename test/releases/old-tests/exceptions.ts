@@ -59,6 +59,9 @@ export const upgradeSteps: Record<string, Edits> = {
       'store.set(key, 1, { keepTtl: true }).then(() => store.ttl(key)), Infinity':
         'succeeds(store.set(key, 1, { keepTtl: true })), false',
     },
+    'etcd/callback-locks.test': {
+      'const locked =': 'await etcd.until(store.setMany(entries));\n    const locked =',
+    },
     'api/suite/order': {
       '{ keepTtl: true }), () => at]':
         '{ keepTtl: true }), (was) => (was === undefined ? was : at)]',
@@ -106,6 +109,9 @@ export const upgradeSteps: Record<string, Edits> = {
     'releases/stored-files.both.test': { ', 8, file)': ', 9, file)' },
   },
   'a store on etcd that needs plain writes passes exactlyOnce: false': {
+    'etcd/callback-locks.test': {
+      'etcd.client().store()': 'etcd.client().store({ exactlyOnce: false })',
+    },
     'etcd/outcomes.test': {
       'await stage(t);\n    for (const [at, forgery]':
         'await stage(t, { exactlyOnce: false });\n    for (const [at, forgery]',
