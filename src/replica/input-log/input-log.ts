@@ -104,7 +104,7 @@ export type InputRecord =
  * The format version. Increment it when the records change, or when a node would handle the same
  * input differently. Logs in any other format are rejected.
  */
-export const inputLogFormat = 11;
+export const inputLogFormat = 12;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 
