@@ -180,10 +180,14 @@ onTextStores("a load that loses its caller's lock fails no other caller", async 
   const load = async () => {
     started.open();
     await lost;
-    return await store.increment('loads');
+    return await store.increment('loads').catch((cause) => {
+      throw new Error('The load failed.', { cause });
+    });
   };
 
-  const holder = codeOf(store.withLock('fenced', () => cache.getOrLoad('a', load)));
+  const holder = store
+    .withLock('fenced', () => cache.getOrLoad('a', load))
+    .catch((error) => (error.cause ?? error).code);
   await started;
   const other = cache.getOrLoad('a', load, soon());
   await store.breakLock('fenced');

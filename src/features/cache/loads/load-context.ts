@@ -16,7 +16,6 @@ import { type Activity, enclosing, type Load } from '../../../api/call-context.j
 import type { Value } from '../../../api/store.js';
 import { isSameStore } from '../../../api/store-info.js';
 import type { TransactionRun } from '../../../api/transactions/run.js';
-import { isRaftError } from '../../../base/errors.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import { activitiesIn, Scope } from '../../../base/runtime/scope.js';
 import type { CacheSpace } from '../format/space.js';
@@ -92,7 +91,7 @@ export class LoadContext {
     }
     scope.end();
     let isPrivate = own.hasUsedTransaction || this.#reads !== reads;
-    isPrivate ||= this.#isInLock && isRaftError(failure?.reason);
+    isPrivate ||= this.#isInLock && failure !== undefined;
     const validated = isPrivate || failure ? undefined : this.#validatedByCommit();
     for (const run of this.#runs) isPrivate ||= !(await run.isCurrent().catch(() => false));
     if (isPrivate) for (const outer of this.#loads) outer.hasUsedTransaction = true;
