@@ -46,7 +46,14 @@ for (const [way, add] of Object.entries(ways)) {
       await t.throwsAsync(queue.result(failed.id), { message: 'the server is down' });
 
       t.true(await queue.retry(failed.id));
-      t.is((await runAll(queue, 'none')).length, 2);
+      const seen = [];
+      const worker = queue.work(({ id, originalId }) => void seen.push([id, originalId]));
+      await drained(queue);
+      await worker.close();
+      t.deepEqual(seen.sort(), [
+        [failed.id, 'x'],
+        ['x', undefined],
+      ]);
       t.deepEqual(await queue.counts(), none);
       t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 0);
     },

@@ -5,10 +5,12 @@ import type { QueueCallOptions } from './call-options.js';
 /** One attempt at a job, as passed to a worker's handler. */
 export interface Job<T = Value> {
   /**
-   * The job's id, which is the same in every attempt. Use it as the idempotency key for side
-   * effects outside the store.
+   * The job's id. It changes only if the job fails permanently and a new job takes its id, so use
+   * `job.originalId ?? job.id` as the idempotency key for side effects outside the store.
    */
   readonly id: string;
+  /** The id that the job was added with, if it was retried after a new job had taken that id. */
+  readonly originalId?: string | undefined;
   /** A copy of the data that the job was added with, after `toJSON` was applied to its objects. */
   readonly data: T;
   /** The number of the current attempt at this job, starting at 1. */

@@ -34,6 +34,7 @@ export class RunningJob implements Job {
   readonly addedAt: number;
   readonly schedule: string | undefined;
   readonly #group: string | undefined;
+  readonly #originalId: string | undefined;
   readonly #controls: JobControls;
 
   constructor({ id, record }: StoredJob, controls: JobControls) {
@@ -43,7 +44,12 @@ export class RunningJob implements Job {
     this.addedAt = record.addedAt;
     this.schedule = record.schedule;
     this.#group = record.group;
+    this.#originalId = record.originalId;
     this.#controls = controls;
+  }
+
+  get originalId(): string | undefined {
+    return this.#originalId;
   }
 
   get group(): string | undefined {
