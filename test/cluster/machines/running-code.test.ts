@@ -126,9 +126,11 @@ test.serial(
     const [first = '', second = ''] = await followersOf(cluster);
     await cluster.pause(first);
     await cluster.submit(1000);
-    // The other follower must also have loaded the module before it changes.
-    await cluster.transferLeadership(second);
-    t.is(await cluster.query(null), 2000);
+    // Both other nodes must have loaded the module before it changes, whichever of them has led.
+    for (const id of cluster.nodes.filter((one) => one !== first)) {
+      await cluster.transferLeadership(id);
+      t.is(await cluster.query(null), 2000);
+    }
 
     setLazyFee(release, 5);
     const failure = cluster.once('storage-failed', { signal: AbortSignal.timeout(hangMs) });
