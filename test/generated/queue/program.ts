@@ -203,10 +203,12 @@ class QueueProgram implements Program {
     const seen = new Set(this.#keys.values());
     for (const run of [...this.#workers.values()].flatMap((worker) => this.#runningOn(worker)))
       if (!run.finishing && run.start.atMs < sight.nowMs) run.restMs = sight.nowMs;
+    const sinceLastRest = { sinceMs: this.#sights.at(-1)?.nowMs, untilMs: sight.endMs };
+    const mayTrim = ({ failedAt }) => this.#mayTrim(sinceLastRest, failedAt + history.dateToNowMs);
     const fault =
       this.#fault ??
       this.#commits?.fault ??
-      faultOf(history, [this.#sights.at(-1), sight], seen) ??
+      faultOf(history, [this.#sights.at(-1), sight], { seen, mayTrim }) ??
       faultOfRound(history, this.#runs) ??
       (clients.isRealTime ? undefined : faultOfCrash(history, this.#runs, sight));
     if (fault) history.fail(fault);

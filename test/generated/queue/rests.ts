@@ -88,7 +88,7 @@ export function misplacedIn(history: History, sight: Sight) {
 export function faultOf(
   history: History,
   [before, after]: readonly Sight[],
-  seen,
+  { seen, mayTrim },
 ): string | undefined {
   const { round } = history;
   const { isAhead } = orderOf(history);
@@ -116,6 +116,8 @@ export function faultOf(
   const isLost = (info: JobInfo) => !stays('failed')(info) && !mayChangeLate(history, info.id);
   const lost = firstKept < 0 ? undefined : before.failed.slice(firstKept).find(isLost);
   if (lost) return `the failed job ${tokenOf(lost)} was removed before an older one`;
+  const dropped = before.failed.find((info) => isLost(info) && !mayTrim(info));
+  if (dropped) return `the failed job ${tokenOf(dropped)} was removed within the retention limits`;
   if (hasCalled(round, /schedule$|cancel/)) return undefined;
   return before.schedules.map((one) => scheduleFault(one, [before, after], seen)).find(Boolean);
 }

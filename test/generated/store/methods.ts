@@ -26,10 +26,12 @@ async function plain(target, { method, args, options }: Call) {
 }
 
 /** A call without a new value deletes the key. An earlier release rejects `deletion` as a value. */
-function cas(store, { args: [key, expected, value], options }: Call) {
+function cas(store, { args: [key, expected, value], options }: Call, client: Client) {
   const swap = (next) => store.cas(key, expected, next, options);
   return swap(value ?? Symbol.for('balsa.deletion')).catch((error) =>
-    error.code === 'RAFT_VALUE_NOT_CLONEABLE' ? swap(value) : Promise.reject(error),
+    !client.isCurrent && error.code === 'RAFT_VALUE_NOT_CLONEABLE'
+      ? swap(value)
+      : Promise.reject(error),
   );
 }
 
