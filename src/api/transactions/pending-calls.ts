@@ -4,6 +4,7 @@
  *
  * - A read through `tx`. If one is pending when the callback returns, an `await` is missing, as in
  *   `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and the transaction fails.
+ *   The later pages of a scan are only waited for, because a stream reads ahead of its consumer.
  * - A _joined_ call of the queue or the cache, which takes `{ tx }`. The transaction waits for it,
  *   and fails if it does.
  *
@@ -21,6 +22,8 @@ export class PendingCalls {
   /** Whether the run is over, so that `tx` can no longer be used. */
   isFinished = false;
   #pendingReads = 0;
+  /** How many of the pending reads are later pages of a scan. */
+  #pendingPages = 0;
   #lastRead: Promise<unknown> | undefined;
   /** The joined calls that `settle` has yet to wait for. They never reject. */
   #joined: Promise<unknown>[] | undefined;
@@ -34,7 +37,7 @@ export class PendingCalls {
   }
 
   /** Delivers the result of a read through `tx`. */
-  read<T>(reading: Promise<T> | T): Promise<T> {
+  read<T>(reading: Promise<T> | T, isLaterPage = false): Promise<T> {
     this.reads += 1;
     for (const one of activitiesIn<Activity<{ pending: PendingCalls }>>(currentScope())) {
       if (one.kind === 'joined') return Promise.resolve(reading);
@@ -42,7 +45,7 @@ export class PendingCalls {
       // The load's result may now depend on uncommitted data.
       if (one.kind === 'load') one.hasUsedTransaction = true;
     }
-    const result = this.#deliver(reading, this.#pendingReads > 0 ? this.#lastRead : undefined);
+    const result = this.#deliver(reading, isLaterPage);
     this.#lastRead = result;
     return result;
   }
@@ -62,7 +65,7 @@ export class PendingCalls {
    */
   async settle(): Promise<void> {
     while (this.#pendingReads > 0 || this.#joined) {
-      if (this.#pendingReads > 0) this.#failure ??= { reason: missingAwait() };
+      if (this.#pendingReads > this.#pendingPages) this.#failure ??= { reason: missingAwait() };
       const pending = [this.#lastRead?.catch(() => undefined), ...(this.#joined ?? [])];
       this.#joined = undefined;
       for (const call of pending) await call;
@@ -86,14 +89,17 @@ export class PendingCalls {
     if (this.#onOutcome) for (const resolve of this.#onOutcome) resolve(this.#isCommitted);
   }
 
-  async #deliver<T>(reading: Promise<T> | T, previous: Promise<unknown> | undefined): Promise<T> {
+  async #deliver<T>(reading: Promise<T> | T, isLaterPage: boolean): Promise<T> {
+    const previous = this.#pendingReads > 0 ? this.#lastRead : undefined;
     this.#pendingReads += 1;
+    if (isLaterPage) this.#pendingPages += 1;
     try {
       return await reading;
     } finally {
       if (previous) await previous.catch(() => undefined);
       await microtasksDrained();
       this.#pendingReads -= 1;
+      if (isLaterPage) this.#pendingPages -= 1;
     }
   }
 }

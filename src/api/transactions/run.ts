@@ -30,7 +30,7 @@ import { oneEntry, pagesOf, type ReadPage } from '../pages.js';
 import { lastValues, stringKeys } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, StoreEntry, Value } from '../store.js';
-import { deferError, rejectSoon } from '../store-errors.js';
+import { deferError, noTtlToKeep, rejectSoon } from '../store-errors.js';
 import { decodeAt } from '../stored-value.js';
 import { incrementOf, setOf } from '../writes/write.js';
 import type { KeyLocker, Observation } from './key-locks.js';
@@ -177,7 +177,11 @@ export class TransactionRun implements api.Transaction {
 
   /** Resolves each `set` with `keepTtl` (see `Write`) by reading its key. */
   async resolveTtls(): Promise<void> {
-    const { byKey } = this.writes;
+    const { byKey, requiredKeys = [] } = this.writes;
+    for (const name of requiredKeys) {
+      if ((await this.#observe(name)).value === undefined) throw noTtlToKeep(name);
+      this.#checkOpen();
+    }
     for (const [name, write] of byKey) {
       if (write.kind !== 'set' || !write.keepTtl) continue;
       const { value } = await this.#observe(name);
@@ -336,20 +340,26 @@ export class TransactionRun implements api.Transaction {
     itemOf: (found: MergedKey) => T,
   ): AsyncGenerator<T> {
     const read = this.#beginRange(query);
-    for await (const found of read.merge(this.#pages(read, what))) {
+    let hasYielded = false;
+    for await (const found of read.merge(this.#pages(read, what, () => hasYielded))) {
+      hasYielded = true;
       yield itemOf(found);
       this.#checkOpen();
     }
   }
 
   /** Yields the stored pages of a range at the run's revision. A count has a single page. */
-  async *#pages(read: RangeRead, what: PageQuery['what']): AsyncGenerator<Page> {
+  async *#pages(
+    read: RangeRead,
+    what: PageQuery['what'],
+    isUnderWay = (): boolean => false,
+  ): AsyncGenerator<Page> {
     const { span, reverse } = read.query;
     if (isEmptySpan(span)) return;
     this.reader.hold();
     await this.pending.read(this.#locker.take(lockOfRange(span)));
     const readPage: ReadPage = (query, call) =>
-      this.pending.read(this.reader.readPage({ ...query, isRaw: true }, call));
+      this.pending.read(this.reader.readPage({ ...query, isRaw: true }, call), isUnderWay());
     const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
     for (let agrees = false; !agrees;) {
       this.#checkOpen();

@@ -133,6 +133,8 @@ class TransactionLoop<T> implements RunOwner {
     const scope = new Scope<Activity>({ kind: 'transaction', client, run }, currentScope());
     try {
       const value = await scope.run(this.#code, run);
+      // The next steps may wait for the store, and no verdict may depend on how long that takes.
+      scope.end();
       if (run.pending.needsSettling) await run.pending.settle();
       this.interruption.throwIfReached();
       if (run.writes.limitError) throw run.writes.limitError;

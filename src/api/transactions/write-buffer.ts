@@ -23,6 +23,8 @@ export class WriteBuffer implements Writes {
   limitError: RaftError | undefined;
   /** Whether a `set` has `keepTtl`, so that its key must be read before the commit. */
   hasUnresolvedTtls = false;
+  /** The keys that such a `set` requires in the store, even if a later write has replaced it. */
+  requiredKeys: Set<string> | undefined;
   /** The size of the values, which counts as outstanding until `release`. */
   bytes = 0;
   /** The keys that were set with `optionalWrite`. */
@@ -61,7 +63,10 @@ export class WriteBuffer implements Writes {
         outstanding.count(change);
         this.byKey.set(name, write);
         this.#checkCount(this.byKey.size);
-        this.hasUnresolvedTtls ||= write.kind === 'set' && write.keepTtl === true;
+        if (write.kind !== 'set' || !write.keepTtl) continue;
+        this.hasUnresolvedTtls = true;
+        if (write.ttlMs === undefined)
+          this.requiredKeys = (this.requiredKeys ?? new Set()).add(name);
       }
     } catch (error) {
       if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;

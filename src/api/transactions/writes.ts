@@ -49,10 +49,9 @@ export function mergeWrites(earlier: Write | undefined, write: Write, codec: Cod
   return { kind: 'set', key, value: added(undefined, write, codec), ttlMs, leaseId: undefined };
 }
 
-/** Returns the form in which a `set` with `keepTtl` is committed. Throws if it has no TTL to keep. */
+/** Returns the form in which a `set` with `keepTtl` is committed. */
 export function withResolvedTtl(write: OperationOf<'set'>, { exists }: { exists: boolean }): Write {
   if (exists) return { ...write, ttlMs: undefined };
-  if (write.ttlMs === undefined) throw noTtlToKeep(keyText(write.key));
   return { ...write, ttlMs: finiteTtl(write.ttlMs), keepTtl: false };
 }
 

@@ -4,9 +4,11 @@
  */
 
 import { once } from 'node:events';
+import { Readable } from 'node:stream';
 import { outside } from '../../../src/api/call-context.js';
 import { methodsWhere } from '../../../src/api/method-table.js';
 import { sleep } from '../../../src/base/time/clock.js';
+import { microtasksDrained } from '../../../src/base/time/microtasks.js';
 import { detours, idleAndBusy } from './detours.js';
 import { codeOf, type Fact, gate } from './stage.js';
 
@@ -129,6 +131,35 @@ function testRefusals(fact: Fact, busyFact: Fact): void {
     await store.transaction(() => committed.open() ?? later);
 
     t.is(await store.get('n'), 2);
+  });
+
+  fact('the context has ended while a commit still reads from the store', async (t, { store }) => {
+    await store.set('a', 1, { ttlMs: 60_000 });
+    let later: Promise<unknown> | undefined;
+
+    await store.transaction((tx) => {
+      // `keepTtl` makes the commit look up the key, after this callback and before the next tick.
+      tx.set('a', 2, { keepTtl: true });
+      later = microtasksDrained().then(() => codeOf(() => store.increment('n')));
+    });
+
+    t.is(await later, 'done');
+  });
+
+  fact('a stream may be left while it reads the next page @slow', async (t, { store }) => {
+    const keys = Array.from({ length: 1_010 }, (_, at) => `a/${1_000 + at}`);
+    for (let at = 0; at < keys.length; at += 101)
+      await store.setMany(keys.slice(at, at + 101).map((key) => [key, 1]));
+
+    // The first page ends with the thousandth key.
+    for (const wanted of keys.slice(996, 1_001)) {
+      await store.transaction(async (tx) => {
+        const stream = Readable.from(tx.keys({ prefix: 'a/' }));
+        tx.set('found', await stream.find((key) => key === wanted));
+      });
+
+      t.is(await store.get('found'), wanted);
+    }
   });
 
   fact("a lock's listeners run outside the caller's context", async (t, { store }) => {

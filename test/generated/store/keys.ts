@@ -23,7 +23,7 @@ export interface Choices {
   readonly movedMax?: number;
   /** A transaction need not notice a wrong increment if it then replaces the value. */
   readonly addsLate?: boolean;
-  /** The same goes for `keepTtl` on a missing key. A wrong increment may also be reported first. */
+  /** `keepTtl` on a missing key may be reported last, after a wrong increment or a thrown error. */
   readonly keepsLate?: boolean;
 }
 
@@ -41,6 +41,8 @@ export class Draft {
   /** The call's writes. `undefined` is a delete, and `from` is the key whose expiry is `kept`. */
   readonly writes = new Map<string, { value: unknown; end: End; from: string } | undefined>();
   readonly before: Keys;
+  /** Whether a write had `keepTtl` although its key was missing. */
+  keepsNothing = false;
   readonly #choices: Choices;
 
   constructor(before: Keys, choices: Choices = {}) {
@@ -86,7 +88,8 @@ export class Draft {
   }
 
   set(key: string, value: unknown, { ttlMs, leaseId, keepTtl } = {}): void {
-    if (keepTtl && !this.has(key) && !this.keepsLate) throw 'RAFT_INVALID_OPTION';
+    if (keepTtl && !this.has(key)) this.keepsNothing = true;
+    if (this.keepsNothing && !this.keepsLate) throw 'RAFT_INVALID_OPTION';
     const kept = this.writes.has(key) ? this.writes.get(key)?.end : 'kept';
     if (keepTtl && this.writes.has(key) && !this.has(key)) throw 'RAFT_INVALID_OPTION';
     const end = ttlMs ? { ttlMs } : leaseId ? { leaseId } : keepTtl ? kept : undefined;
@@ -124,11 +127,6 @@ export class Draft {
 
   get keepsLate(): boolean {
     return this.#choices.keepsLate === true;
-  }
-
-  /** Whether a write keeps the expiry of a key that is missing. */
-  get keepsNothing(): boolean {
-    return this.writes.values().some((one) => one?.end === 'kept' && !this.before.has(one.from));
   }
 
   holds({ key, revision = 0 }): boolean {
