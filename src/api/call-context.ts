@@ -25,9 +25,7 @@ export type Activity<Run = object> =
   | Load
   | { readonly kind: 'handler'; readonly worker: object }
   /** The queue's or the cache's own work for a call that takes `{ tx }`. */
-  | { readonly kind: 'joined' }
-  /** Writes that may set keys under `level/` (`level-keys.ts`). */
-  | { readonly kind: 'records' };
+  | { readonly kind: 'joined' };
 
 export interface HeldLock {
   readonly kind: 'lock';

@@ -72,6 +72,18 @@ export interface KeyOptions {
 /** Options that accept any key, for keys that the store itself returned. */
 export const anyKey: KeyOptions = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
 
+/** Each bundle of balsa has its own copy of this module, and they must agree on the mark. */
+const recordMark = Symbol.for('balsa.recordKey');
+
+/** Marks the bytes as the key of one of balsa's records, which `level-keys.ts` lets pass. */
+export function asRecordKey<Bytes extends Uint8Array>(key: Bytes): Bytes {
+  return Object.defineProperty(key, recordMark, { value: true });
+}
+
+export function isRecordKey(key: Uint8Array): boolean {
+  return recordMark in key;
+}
+
 /** Returns the span that contains only this key. */
 export function spanOfKey(key: Uint8Array): KeySpan {
   return { start: key, end: after(key) };
@@ -266,8 +278,10 @@ function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8
   const bytes = typeof key === 'string' ? bytesOfText(key) : key;
   if (!isUint8Array(bytes)) throw invalidValue(name, key, expectedKey);
   if (bytes.length > bytesMax) throw keyTooLong(bytes.length, bytesMax);
+  if (typeof key === 'string') return bytes;
   // Copy the bytes, because the caller may modify them while the call is in flight.
-  return typeof key === 'string' ? bytes : Uint8Array.from(bytes);
+  const copy = Uint8Array.from(bytes);
+  return isRecordKey(bytes) ? asRecordKey(copy) : copy;
 }
 
 /**

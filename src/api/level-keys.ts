@@ -2,28 +2,25 @@
  * Keeps the application's keys out of `level/`, where its own ranges would skip them. The other
  * reserved prefixes (`protocol/reserved-keys.ts`) are names of packages, but this one is an ordinary
  * word. A stored key does not show whether `level/3/score` belongs to a game or to a Level database
- * named `3`, so the rule depends on who writes: only code inside `asRecordWriter` may set such a key.
+ * named `3`, so the rule depends on who writes: the Level adapter and the tools that copy records
+ * mark their keys with `asRecordKey`. The mark travels with the key, through any wrapper's queue.
  */
 import { optionError } from '../base/options/options.js';
-import { inNewScope } from '../base/runtime/scope.js';
 import { beginsWith, overlap } from '../protocol/prefix.js';
 import { reservedPrefixes } from '../protocol/reserved-keys.js';
-import { type Activity, enclosing } from './call-context.js';
-import { keyText } from './key-range.js';
+import { isRecordKey, keyText } from './key-range.js';
 import type { Key } from './store.js';
 
 const { level } = reservedPrefixes;
 const levelBytes = Buffer.from(level);
 
-/** Runs writes of the Level adapter, or of a tool that copies records. They may pass any wrapper. */
-export function asRecordWriter<T>(write: () => Promise<T>): Promise<T> {
-  return inNewScope<Activity, T>({ kind: 'records' }, write);
-}
-
 /** Throws if the application may not set the key. */
 export function checkSettable(key: Key): void {
-  const isReserved = typeof key === 'string' ? key.startsWith(level) : beginsWith(key, levelBytes);
-  if (!isReserved || enclosing().some(({ kind }) => kind === 'records')) return;
+  const isRefused =
+    typeof key === 'string'
+      ? key.startsWith(level)
+      : beginsWith(key, levelBytes) && !isRecordKey(key);
+  if (!isRefused) return;
   throw refusal('key', `Cannot set the key '${typeof key === 'string' ? key : keyText(key)}'`);
 }
 

@@ -7,19 +7,20 @@ import { isMap } from 'node:util/types';
 import { isRaftError } from '../base/errors.js';
 import { anyList, checkOption, describe, isList, optionError } from '../base/options/options.js';
 import { type KeyOptions, keyBytes, keyText } from './key-range.js';
-import type { Value } from './store.js';
+import type { Key, Value } from './store.js';
 import { tooLarge, type WriteLimits } from './write-limits.js';
 
 type Limits = KeyOptions & WriteLimits;
+type Entry = readonly [Key, Value];
 
 const listOfKeys = anyList<unknown>('string keys');
 const pairs = '[key, value] pairs';
 /** A lower limit on the overhead per entry, in bytes, on any engine. */
 const entryBytesMin = 8;
 
-/** Returns the last value given for each key, in the order in which the keys first appear. */
-export function lastValues(entries: unknown, limits: Limits): ReadonlyMap<string, Value> {
-  const accept = (): Map<string, Value> | undefined =>
+/** Returns the last entry given for each key, in the order in which the keys first appear. */
+export function lastValues(entries: unknown, limits: Limits): ReadonlyMap<string, Entry> {
+  const accept = (): Map<string, Entry> | undefined =>
     isList(entries) ? collect(entries, limits) : undefined;
   return checkOption({ expected: `a list of ${pairs}`, accept }, 'entries', entries);
 }
@@ -33,8 +34,8 @@ export function stringKeys(keys: unknown): string[] {
   });
 }
 
-function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value> {
-  const values = new Map<string, Value>();
+function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Entry> {
+  const values = new Map<string, Entry>();
   // A generator may create each value on demand, and then only `values` keeps it in memory, so
   // measure the values as they arrive. Those of an array or a map are in memory anyway.
   const sizes = Array.isArray(entries) || isMap(entries) ? undefined : new Map<string, number>();
@@ -45,9 +46,11 @@ function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value>
       const message = `setMany() expects ${pairs}, but one of the entries is ${describe(entry)}.`;
       throw optionError('entries', message);
     }
-    const name = nameOf(entry[0], limits);
+    const key = ownKeyOf(entry[0], limits);
+    // The same key given as a string and as bytes is one entry.
+    const name = typeof key === 'string' ? key : keyText(key);
     const { size } = values;
-    if (values.set(name, entry[1]).size > size) keysBytes += entryBytesMin + name.length;
+    if (values.set(name, [key, entry[1]]).size > size) keysBytes += entryBytesMin + name.length;
     if (sizes) {
       const bytes = sizeOf(entry[1], limits);
       valuesBytes += bytes - (sizes.get(name) ?? 0);
@@ -59,12 +62,10 @@ function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value>
   return values;
 }
 
-/**
- * Returns the key as a string, so that the same key given as a string and as bytes is one entry.
- */
-function nameOf(key: unknown, limits: Limits): string {
+/** Returns a short string as it is, and a validated copy of the bytes of any other key. */
+function ownKeyOf(key: unknown, limits: Limits): Key {
   const isShort = typeof key === 'string' && key.length <= (limits.keyBytesMax ?? 0);
-  return isShort ? key : keyText(keyBytes(key, limits));
+  return isShort ? key : keyBytes(key, limits);
 }
 
 function sizeOf(value: Value, { codec, valueBytesMax }: Limits): number {

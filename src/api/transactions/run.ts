@@ -133,9 +133,9 @@ export class TransactionRun implements api.Transaction {
     this.#checkOpen();
     const expiry = checkOption(this.#engine.options.expiry, '', options);
     this.writes.add(() =>
-      Array.from(lastValues(entries, this.#engine), ([name, value]) => [
+      Array.from(lastValues(entries, this.#engine), ([name, [key, value]]) => [
         name,
-        this.#setOf(this.#keyOf(name), value, expiry),
+        this.#setOf(this.#keyOf(key), value, expiry),
       ]),
     );
   };

@@ -130,7 +130,7 @@ export class KeyWrites {
     checkCount('writes', values.size, engine.keysMax ?? values.size);
     let bytes = 0;
     const operations: StoreOperation[] = [];
-    values.forEach((value, key) => {
+    values.forEach(([key, value]) => {
       checkValue(value);
       const operation = setOf(keyBytes(key, engine), this.encode(value), call);
       bytes += bytesOfWrite(operation);

@@ -5,7 +5,7 @@
 
 import { deletion } from '../../../src/api/basic-store.js';
 import { outside } from '../../../src/api/call-context.js';
-import { asRecordWriter } from '../../../src/api/level-keys.js';
+import { anyKey, asRecordKey, keyBytes } from '../../../src/api/key-range.js';
 import type { Key, KeyRange, Store, Transaction } from '../../../src/api/store.js';
 import { all, type Fact, inShort, type Stage, until } from './stage.js';
 
@@ -28,11 +28,9 @@ async function fill(store: Store): Promise<number> {
 
 /** Sets the keys in one revision, and returns it. */
 async function setAll(store: Store, keys: readonly Key[], value: number): Promise<number> {
-  return await asRecordWriter(async () => {
-    const write = store.atomic();
-    for (const key of keys) write.set(key, value);
-    return (await write.commit()).revision;
-  });
+  const write = store.atomic();
+  for (const key of keys) write.set(asRecordKey(keyBytes(key, anyKey)), value);
+  return (await write.commit()).revision;
 }
 
 async function recordsIn(store: Store): Promise<number> {

@@ -5,7 +5,7 @@
  * verified.
  */
 
-import { asRecordWriter } from '../../../src/api/level-keys.js';
+import { asRecordKey } from '../../../src/api/key-range.js';
 import { Prng } from '../../../src/base/prng.js';
 import {
   type CopyOptions,
@@ -201,7 +201,7 @@ test.serial(
 test.serial('the records of queues, caches and adapters are copied and replaced', async (t) => {
   const keys = ['a', 'balsa-cache/v1/c/e', 'balsa-queue/v1/q/id/1', 'keyv/n/1', 'keyv6/n/1'];
   keys.push('level/n/1', 'z');
-  const source = await asRecordWriter(() => storeWith(keys.map((key) => [key, 'new'])));
+  const source = await storeWith(keys.map((key) => [asRecordKey(Buffer.from(key)), 'new']));
   const target = await storeWith([['express-session/n/1', 'old']]);
 
   const copied = await copy(source, target);

@@ -3,6 +3,7 @@
  * does not cover.
  */
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import test from 'ava';
 import * as fc from 'fast-check';
 import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
@@ -217,4 +218,22 @@ onEachStore('clear rejects an invalid range, also on a sublevel', async (t, stor
     t.is(await countAll(store), 0);
   }
   t.throws(() => new BalsaLevel(store, 'books'), refused);
+});
+
+onEachStore('writes pass a wrapper that makes them in another context', async (t, store) => {
+  // As a limiter does, which starts a waiting call when that of another caller has finished.
+  const elsewhere = AsyncLocalStorage.snapshot();
+  const wrapper = new Proxy(store, {
+    get(_, name) {
+      const member = store[name];
+      if (typeof member !== 'function') return member;
+      return (...args) => elsewhere(() => member.apply(store, args));
+    },
+  });
+  const db = new BalsaLevel(wrapper, { namespace: 'wrapped' });
+
+  await db.put('a', '1');
+  await db.batch(puts(2));
+
+  t.is((await db.keys().all()).length, 3);
 });

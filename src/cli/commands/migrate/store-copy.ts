@@ -11,8 +11,7 @@
  * with a lease is written with the lease's remaining time as its TTL.
  */
 
-import { anyKey, keyBytes } from '../../../api/key-range.js';
-import { asRecordWriter } from '../../../api/level-keys.js';
+import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
 import { optionError } from '../../../base/options/options.js';
@@ -268,7 +267,7 @@ class BatchWriter {
     if (batch.length === 0) return;
     this.#batch = [];
     this.#batchBytes = 0;
-    const sending = asRecordWriter(() => this.#write(batch))
+    const sending = this.#write(batch)
       .catch((error: unknown) => {
         this.#failure ??= error;
       })
@@ -284,7 +283,7 @@ class BatchWriter {
       if (wanted && leftMs !== 0) {
         const ttlMs = leftMs === undefined ? {} : { ttlMs: Math.ceil(leftMs) };
         const isOfOnce = wanted.key.startsWith(onceRange.prefix);
-        const key = bytesOf(wanted.key);
+        const key = asRecordKey(bytesOf(wanted.key));
         if (!this.#mayReplace && !isOfOnce) atomic.check({ key, revision: 0 });
         atomic.set(key, wanted.value, ttlMs);
       } else if (found) {

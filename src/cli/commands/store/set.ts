@@ -6,7 +6,7 @@
 
 import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
-import { asRecordWriter } from '../../../api/level-keys.js';
+import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
 import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -107,11 +107,11 @@ async function run(
   const { ttlMs, ifRevision, ifAbsent } = flags;
   const keepTtl = ttlMs === undefined && !flags.persist && !ifAbsent && ifRevision !== 0;
   const conditions = { ...(ttlMs && { ttlMs }), ...(ifRevision !== undefined && { ifRevision }) };
-  const write = () =>
+  const own = flags.allowInternal ? asRecordKey(keyBytes(key, anyKey)) : key;
+  const writing =
     keepTtl && ifRevision === undefined
-      ? overwrite(target.store, [key, value], { signal })
-      : target.store.set(key, value, { ...conditions, keepTtl, ifAbsent, signal });
-  const writing = flags.allowInternal ? asRecordWriter(write) : write();
+      ? overwrite(target.store, [own, value], { signal })
+      : target.store.set(own, value, { ...conditions, keepTtl, ifAbsent, signal });
   const { succeeded, revision, entry } = await warnIfOutcomeUnknown(writing, { stderr, signal });
   if (succeeded) {
     stdout.write(`${revision}\n`);

@@ -13,7 +13,6 @@
  */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { Call } from '../../../api/bounds/bounded-call.js';
-import { asRecordWriter } from '../../../api/level-keys.js';
 import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
 import { checkOptions, copyOptions } from '../../../base/options/options.js';
 import { AdapterCalls } from '../adapter-calls.js';
@@ -234,9 +233,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   async #write(write: (store: BasicStore) => Promise<unknown>): Promise<void> {
     const { store, late } = this.#space;
     const writing = this.#limit.run((call) =>
-      this.#reads.then(() =>
-        late.run(() => asRecordWriter(() => write(call.bind(store))), call.signal),
-      ),
+      this.#reads.then(() => late.run(() => write(call.bind(store)), call.signal)),
     );
     this.#writes = bothSettled(this.#writes, writing);
     await writing;

@@ -8,7 +8,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import type { CodecName } from '../../../api/codec.js';
-import { anyKey, keyBytes } from '../../../api/key-range.js';
+import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.js';
 import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
 import type { SizeLimits } from '../../../api/write-limits.js';
 import { describe, optionError } from '../../../base/options/options.js';
@@ -57,7 +57,7 @@ export class LevelSpace {
   storeKey(key: Buffer): Buffer {
     // No store accepts a key this long. `keyBytes` throws for it before we copy it.
     if (key.length > 0xffff) keyBytes(key);
-    return Buffer.concat([this.#prefix, key]);
+    return asRecordKey(Buffer.concat([this.#prefix, key]));
   }
 
   levelKey(key: string): Buffer {
