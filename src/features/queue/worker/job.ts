@@ -28,28 +28,24 @@ export interface JobControls {
  */
 export class RunningJob implements Job {
   readonly id: string;
+  declare readonly originalId?: string;
   readonly data: unknown;
   readonly attempt: number;
   readonly attemptsMax: number;
   readonly addedAt: number;
   readonly schedule: string | undefined;
   readonly #group: string | undefined;
-  readonly #originalId: string | undefined;
   readonly #controls: JobControls;
 
   constructor({ id, record }: StoredJob, controls: JobControls) {
     this.id = id;
+    if (record.originalId !== undefined) this.originalId = record.originalId;
     this.attempt = (record.attempts ?? 0) + 1;
     this.attemptsMax = record.attemptsMax;
     this.addedAt = record.addedAt;
     this.schedule = record.schedule;
     this.#group = record.group;
-    this.#originalId = record.originalId;
     this.#controls = controls;
-  }
-
-  get originalId(): string | undefined {
-    return this.#originalId;
   }
 
   get group(): string | undefined {
