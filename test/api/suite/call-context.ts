@@ -146,19 +146,16 @@ function testRefusals(fact: Fact, busyFact: Fact): void {
     t.is(await later, 'done');
   });
 
-  fact('a stream may be left while it reads the next page @slow', async (t, { store }) => {
+  fact('a stream may be left while it reads the next page', async (t, { store }) => {
     const keys = Array.from({ length: 1_010 }, (_, at) => `a/${1_000 + at}`);
     for (let at = 0; at < keys.length; at += 101)
       await store.setMany(keys.slice(at, at + 101).map((key) => [key, 1]));
 
     // The first page ends with the thousandth key.
     for (const wanted of keys.slice(996, 1_001)) {
-      await store.transaction(async (tx) => {
-        const stream = Readable.from(tx.keys({ prefix: 'a/' }));
-        tx.set('found', await stream.find((key) => key === wanted));
-      });
+      const find = (tx) => Readable.from(tx.keys({ prefix: 'a/' })).find((key) => key === wanted);
 
-      t.is(await store.get('found'), wanted);
+      t.is(await store.transaction(find), wanted);
     }
   });
 
