@@ -147,6 +147,9 @@ const given = `
   type BalsaAtomic = import('balsa').BalsaAtomic;
   type Machine = import('balsa').Machine;
   type LinkWriter = import('balsa/actor').LinkWriter;
+  type StoreOrTransaction = import('balsa').StoreOrTransaction;
+  type User = { id: string };
+  declare const ann: User, bob: User;
   type Mail = { to: string };
   declare const mails: import('balsa/queue').Queue<Mail>, order: { email: string };
   declare const reports: import('balsa/queue').BalsaQueue<{ user: string }, string>;
