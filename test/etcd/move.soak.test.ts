@@ -95,8 +95,8 @@ withEtcd(
   async (t) => {
     const store = await open(t);
     await fill(store, 200);
-    await store.set('kept/0', 0, { ttlMs: 60_000 });
     const keys = Array.from({ length: 9 }, (_, at) => `kept/${at}`);
+    for (const key of keys) await store.set(key, 0, { ttlMs: 60_000 });
     await store.setMany(keys.map((key) => [`long/${key}`, 'x'.repeat(20_000)]));
 
     const kept = await keys
