@@ -56,9 +56,9 @@ export function drawPlan(seed: number, workload: WorkloadName): OpenLoopPlan {
   // Calls that take turns on one key or lock, and jobs, would be overloaded by long round trips.
   const takesTurns = /transactions on one|one name|jobs/.test(workload);
   const delayMs = (): number => prng.pick([0, 0, takesTurns ? 0.25 : 15]);
-  // Transactions on one key commit one after another, every 9 ms or so. With a shorter gap than
-  // this, too little capacity is left to work off a timeout's backlog within `drainMs`.
-  const gapMsMin = workload === 'transactions on one key' ? 25 : 0;
+  // On one key or lock, a turn takes up to 10 ms. With a shorter gap than this, too little capacity
+  // is left to work off a timeout's backlog within `drainMs`.
+  const gapMsMin = /transactions on one|one name/.test(workload) ? 30 : 0;
   return {
     workload,
     outage: prng.pick(Object.keys(outages)),
