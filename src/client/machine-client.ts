@@ -10,7 +10,6 @@ import { codecs } from '../api/codec.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import { rejectSoon } from '../api/store-errors.js';
 import { IdempotentCall } from '../api/writes/once.js';
-import { hashesOfCommand } from '../api/writes/write-hashes.js';
 import { RaftError } from '../base/errors.js';
 import { describe, nameAdvice, optionError } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
@@ -21,7 +20,7 @@ import { submitResultOf } from './batches/machine-results.js';
 import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
 import { idempotentCommand } from './writes/idempotent-command.js';
-import { identityOf } from './writes/identity.js';
+import { identityOfCommand } from './writes/identity.js';
 
 /**
  * What a `MachineClient` needs from the store client that owns it. `writeOptions` and
@@ -61,7 +60,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     if (once === undefined) return send(command, { timeoutMs, signal, node });
     const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
     if (!isOnceKey(once)) {
-      const identity = identityOf(`submit ${name}`, hashesOfCommand(bytes));
+      const identity = identityOfCommand(name, bytes);
       return send(new EncodedValue(bytes), { timeoutMs, signal, node, once, identity });
     }
     const call = { timeoutMs, signal, node };

@@ -34,8 +34,7 @@ export function hashesOfWrite(write: EncodedWrite): ArgumentHashes {
   if (write.method !== 'atomic') return { print: argumentsHashOf(argumentsOf(write)) };
   const hashOf = (operations: readonly StoreOperation[]): Uint8Array =>
     argumentsHashOf(argumentsOf({ ...write, operations }));
-  // Sort by key, so that the hashes don't depend on the order in which operations were added.
-  const sorted = write.operations.toSorted((a, b) => Buffer.compare(keyOf(a), keyOf(b)));
+  const sorted = inKeyOrder(write.operations);
   const outline = sorted
     .filter(({ kind }) => kind !== 'check')
     .map((one) => (one.kind === 'set' ? { ...one, value: noValue } : one));
@@ -60,6 +59,11 @@ export function mayBeRetry(first: ArgumentHashes, own: ArgumentHashes): boolean 
   return differsAt < 0 || (differsAt >= outlineEnd && differsAt < checksEnd);
 }
 
+/** Sorts by key, so that a hash does not depend on the order in which operations were added. */
+export function inKeyOrder(operations: readonly StoreOperation[]): StoreOperation[] {
+  return operations.toSorted((a, b) => Buffer.compare(keyOf(a), keyOf(b)));
+}
+
 function keyOf(operation: StoreOperation): Uint8Array {
   if ('key' in operation) return operation.key;
   return 'span' in operation ? operation.span.start : noValue;
@@ -70,7 +74,10 @@ function keyOf(operation: StoreOperation): Uint8Array {
  * of operation. TTLs and leases are omitted, because a restarted application has a different lease
  * and less time left.
  */
-function argumentsOf({ operations, codec }: EncodedWrite): (Uint8Array | number | undefined)[] {
+export function argumentsOf({
+  operations,
+  codec,
+}: EncodedWrite): (Uint8Array | number | undefined)[] {
   // A Buffer and a Uint8Array with the same bytes are the same argument.
   const unmarked = (value: Uint8Array): Uint8Array =>
     codec === codecs.balsa ? withoutBufferMarks(value) : value;

@@ -11,7 +11,6 @@
 import { type Codec, codecs } from '../../api/codec.js';
 import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
-import { mayBeRetry } from '../../api/writes/write-hashes.js';
 import { RaftError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
@@ -120,9 +119,7 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
 /** Whether a response is for a different write. One from before data format 9 has no identity. */
 function hasOtherIdentity({ options }: Batch, reader: ResponseReader): boolean {
   const first = options.identity && reader.identity;
-  return (
-    first !== undefined && !mayBeRetry({ parts: first }, { parts: options.identity as Uint8Array })
-  );
+  return first !== undefined && Buffer.compare(first, options.identity as Uint8Array) !== 0;
 }
 
 /** Whether the call of a batch with a caller-chosen serial number can have `count` outcomes. */
@@ -300,7 +297,8 @@ function serialReused(): RaftError {
   return optionError(
     'once',
     "The session and serial number in 'once' were already used for a different write. Use a new " +
-      'serial number for each write.',
+      'serial number for each write. If a retry computes new values, identify the write with ' +
+      'once: { key, fingerprint } instead.',
   );
 }
 

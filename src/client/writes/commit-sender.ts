@@ -23,7 +23,6 @@ import {
   recordsFailure,
   type WriteMethod,
 } from '../../api/writes/write.js';
-import { hashesOfWrite } from '../../api/writes/write-hashes.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, batchHeaderBytes, existingRevision, op } from '../../protocol/command.js';
 import { codecNames, onceFlags } from '../../protocol/once-record.js';
@@ -35,7 +34,7 @@ import type { BatchOptions } from '../batches/batch.js';
 import { isBeforeFormat9 } from '../batches/host-values.js';
 import type { CommandEncoder } from '../command-encoder.js';
 import type { ClientCore } from '../core.js';
-import { identityOf } from './identity.js';
+import { identityOfWrite } from './identity.js';
 import { SentCommit } from './sent-commit.js';
 
 /** The maximum size of a command, excluding its key, its value and its expected value. */
@@ -80,8 +79,8 @@ export class CommitSender {
   /** Adds the write's identity to its call, if the caller chose its serial number. */
   #withIdentity({ method, operations, call }: CalledWrite): CommitCall {
     if (call.once === undefined) return call as CommitCall;
-    const hashes = hashesOfWrite({ method, operations, codec: this.#core.engine.codec });
-    return { ...(call as CommitCall), identity: identityOf(method, hashes) };
+    const identity = identityOfWrite({ method, operations, codec: this.#core.engine.codec });
+    return { ...(call as CommitCall), identity };
   }
 
   /**

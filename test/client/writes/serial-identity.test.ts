@@ -70,6 +70,23 @@ test.serial('a different write with a used serial number is rejected', async (t)
   }
 });
 
+test.serial('an atomic write may check newer revisions, but not set other values', async (t) => {
+  await using store = await createCluster(small);
+  const importPrice = async (price) => {
+    const { revision = 0 } = (await store.entry('tea')) ?? {};
+    return await store
+      .atomic()
+      .check({ key: 'tea', revision })
+      .set('tea', price)
+      .commit(numbered(1));
+  };
+  const first = await importPrice(400);
+
+  t.deepEqual(await importPrice(400), first);
+  await t.throwsAsync(importPrice(4), { ...reused, message: /once: \{ key, fingerprint \}/ });
+  t.like(await store.entry('tea'), { value: 400, revision: first.revision });
+});
+
 test.serial('of two concurrent writes with one serial number, one is rejected', async (t) => {
   await using store = await createCluster(small);
 

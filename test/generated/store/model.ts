@@ -206,7 +206,7 @@ function argumentsOf({ method, args, options: { ifAbsent, ifPresent, ifRevision 
   return JSON.stringify([own[method]?.() ?? args, ifAbsent ? 0 : ifRevision, ifPresent]);
 }
 
-type AtomicSteps = Record<'outline' | 'checks' | 'values', string>;
+type AtomicSteps = Record<'outline' | 'checks' | 'checkedKeys' | 'values', string>;
 
 /** Returns the parts of an atomic write that a retry must repeat. Their order may differ. */
 function stepsOf({ method, steps }): AtomicSteps | undefined {
@@ -224,6 +224,7 @@ function stepsOf({ method, steps }): AtomicSteps | undefined {
     checks: textOf((kind, { key, revision = 0 }) =>
       kind === 'check' ? [key, revision] : undefined,
     ),
+    checkedKeys: textOf((kind, { key }) => (kind === 'check' ? key : undefined)),
     values: textOf((kind, key, value) => (kind === 'set' ? [key, value] : undefined)),
   };
 }
@@ -231,9 +232,9 @@ function stepsOf({ method, steps }): AtomicSteps | undefined {
 function isRetry(call, { args, steps: first }: First): boolean {
   const own = stepsOf(call);
   if (!own || !first) return argumentsOf(call) === args;
-  return (
-    own.outline === first.outline && (own.checks !== first.checks || own.values === first.values)
-  );
+  const isSameIn = (part: keyof AtomicSteps) => own[part] === first[part];
+  if (call.options.once.session) return ['outline', 'checkedKeys', 'values'].every(isSameIn);
+  return isSameIn('outline') && (!isSameIn('checks') || isSameIn('values'));
 }
 
 function afterRepeat(facts: Facts, state: State, { call, outcome }: Made, first: First): State[] {
