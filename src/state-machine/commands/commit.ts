@@ -80,8 +80,11 @@ export function applyCommit(
 ): Work | undefined {
   const { partCount } = batch;
   const progress = progressOf(batch, state.contents);
-  // Fast path for a commit of plain `set` commands, which only a lack of space could stop.
-  if (progress.hasCapacity && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
+  evaluateChecks(state, batch, progress);
+  const restCount = batch.commandsLeft - progress.othersLeft;
+  const maySet = progress.problem === undefined && progress.hasCapacity;
+  // Fast path if the rest are plain `set` commands, which only a lack of space could stop.
+  if (maySet && restCount > 0 && batch.isFollowedBy(op.set, restCount)) {
     state.contents.records.revision += 1;
     response.push(outcome.ok);
     response.repeat(outcome.done, partCount);
@@ -231,6 +234,19 @@ function setAll(
     if (budget.spend()) return false;
   }
   return true;
+}
+
+/** Begins the first pass, and stops before the first command that is not an `op.check`. */
+function evaluateChecks(
+  { contents, budget }: State,
+  batch: BatchReader,
+  progress: CommitProgress,
+): void {
+  while (batch.commandsLeft > progress.othersLeft && batch.nextOp === op.check) {
+    batch.nextCommand();
+    evaluatePart(contents, batch, progress);
+    if (progress.problem !== undefined || budget.spend()) return;
+  }
 }
 
 /** The first pass: checks the commands, and sets `progress.problem` if the commit must fail. */
