@@ -68,6 +68,8 @@ export const holdMsMax = 1_000;
 export class KeyLocks {
   readonly clock: Clock;
   readonly byKey: Map<string, KeyLock> = new Map();
+  /** The number of transactions that are waiting for a lock. */
+  waiters = 0;
   /** The placeholder holder of locks that are no longer in use. */
   readonly nobody: KeyLocker = new KeyLocker(this);
 
@@ -87,10 +89,10 @@ export class KeyLocker {
   #waitsFor: KeyLock | undefined;
   #wait: Promise<void> | undefined;
   /**
-   * The observations that this transaction has published. They are copied into `#inherited` of
-   * each waiter that it wakes.
+   * The observations that this transaction has published while others were waiting. They are copied
+   * into `#inherited` of each waiter that it wakes.
    */
-  readonly #published = new Map<string, Observation>();
+  #published: Map<string, Observation> | undefined;
   #inherited: Map<string, Observation> | undefined;
   /** The keys that this transaction has requested in order to write them. */
   #keysToWrite: Set<string> | undefined;
@@ -165,7 +167,8 @@ export class KeyLocker {
 
   /** Publishes an observation to the transactions that are waiting for the key or lock it next. */
   publish(key: string, observation: Observation): void {
-    this.#published.set(key, observation);
+    if (this.#locks.waiters > 0) this.#published ??= new Map();
+    this.#published?.set(key, observation);
     const lock = this.#locks.byKey.get(key);
     if (lock) lock.observation = newest(lock.observation, observation);
   }
@@ -213,6 +216,7 @@ export class KeyLocker {
 
   #join(lock: KeyLock): Promise<void> {
     this.#waitsFor = lock;
+    this.#locks.waiters += 1;
     this.#wait = new Promise((go) => {
       lock.waiting.push({ locker: this, go });
     });
@@ -221,9 +225,10 @@ export class KeyLocker {
   }
 
   #wake({ locker, go }: Waiting): void {
+    if (locker.#waitsFor) this.#locks.waiters -= 1;
     locker.#waitsFor = undefined;
     locker.#inherited ??= new Map();
-    for (const [key, observation] of this.#published) locker.#inherited.set(key, observation);
+    for (const [key, observation] of this.#published ?? []) locker.#inherited.set(key, observation);
     go();
   }
 

@@ -12,7 +12,8 @@
  * the order of their calls, and each only after all code that can run has run.
  */
 import { optionError } from '../../base/options/options.js';
-import { activitiesIn, currentScope, inNewScope } from '../../base/runtime/scope.js';
+import { isThenable } from '../../base/runtime/promises.js';
+import { currentScope, inNewScope } from '../../base/runtime/scope.js';
 import { microtasksDrained } from '../../base/time/microtasks.js';
 import type { Activity } from '../call-context.js';
 
@@ -39,13 +40,17 @@ export class PendingCalls {
   /** Delivers the result of a read through `tx`. */
   read<T>(reading: Promise<T> | T, isLaterPage = false): Promise<T> {
     this.reads += 1;
-    for (const one of activitiesIn<Activity<{ pending: PendingCalls }>>(currentScope())) {
-      if (one.kind === 'joined') return Promise.resolve(reading);
-      if (one.kind === 'transaction' && one.run.pending === this) break;
+    for (let scope = currentScope(); scope; scope = scope.parent) {
+      const one = scope.activity as Activity<{ pending: PendingCalls }> | undefined;
+      if (one?.kind === 'joined') return Promise.resolve(reading);
+      if (one?.kind === 'transaction' && one.run.pending === this) break;
       // The load's result may now depend on uncommitted data.
-      if (one.kind === 'load') one.hasUsedTransaction = true;
+      if (one?.kind === 'load') one.hasUsedTransaction = true;
     }
-    const result = this.#deliver(reading, isLaterPage);
+    const mustWait = this.#pendingReads > 0 || isThenable(reading);
+    const result = mustWait
+      ? this.#deliverLater(reading, isLaterPage)
+      : this.#deliver(reading as T);
     this.#lastRead = result;
     return result;
   }
@@ -89,7 +94,16 @@ export class PendingCalls {
     if (this.#onOutcome) for (const resolve of this.#onOutcome) resolve(this.#isCommitted);
   }
 
-  async #deliver<T>(reading: Promise<T> | T, isLaterPage: boolean): Promise<T> {
+  /** The fast path, for a result that is known and has no earlier read to wait for. */
+  #deliver<T>(value: T): Promise<T> {
+    this.#pendingReads += 1;
+    return microtasksDrained().then(() => {
+      this.#pendingReads -= 1;
+      return value;
+    });
+  }
+
+  async #deliverLater<T>(reading: Promise<T> | T, isLaterPage: boolean): Promise<T> {
     const previous = this.#pendingReads > 0 ? this.#lastRead : undefined;
     this.#pendingReads += 1;
     if (isLaterPage) this.#pendingPages += 1;

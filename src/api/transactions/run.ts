@@ -124,15 +124,15 @@ export class TransactionRun implements api.Transaction {
   set = (key: Key, value: Value, options?: api.ExpiryOptions, mode?: unknown): void => {
     const bytes = this.#keyOf(key);
     const expiry = checkOption(this.#engine.options.expiry, '', options);
-    const encode = (): NamedWrite => [nameOf(key, bytes), this.#setOf(bytes, value, expiry)];
-    if (mode === optionalWrite) this.writes.addOptional(encode());
-    else this.writes.add(() => [encode()]);
+    const encode = (): Write => this.#setOf(bytes, value, expiry);
+    if (mode === optionalWrite) this.writes.addOptional(nameOf(key, bytes), encode());
+    else this.writes.add(nameOf(key, bytes), encode);
   };
 
   setMany = (entries: Iterable<readonly [Key, Value]>, options?: api.ExpiryOptions): void => {
     this.#checkOpen();
     const expiry = checkOption(this.#engine.options.expiry, '', options);
-    this.writes.add(() =>
+    this.writes.addAll(() =>
       Array.from(lastValues(entries, this.#engine), ([name, [key, value]]) => [
         name,
         this.#setOf(this.#keyOf(key), value, expiry),
@@ -144,13 +144,13 @@ export class TransactionRun implements api.Transaction {
     this.#checkOpen();
     rejectExtraOptions(extra, noOptions);
     if (isRange(target)) this.writes.deleteSpan(deletedSpanOf(target, this.#engine));
-    else this.writes.add(() => [this.#deletionOf(target)]);
+    else this.writes.addAll(() => [this.#deletionOf(target)]);
   };
 
   deleteMany = (keys: Iterable<string>, extra?: never): void => {
     this.#checkOpen();
     rejectExtraOptions(extra, noOptions);
-    this.writes.add(() => stringKeys(keys).map((key) => this.#deletionOf(key)));
+    this.writes.addAll(() => stringKeys(keys).map((key) => this.#deletionOf(key)));
   };
 
   increment = (
@@ -159,7 +159,7 @@ export class TransactionRun implements api.Transaction {
   ): void => {
     const bytes = this.#keyOf(key);
     const write = incrementOf(bytes, args, checkOption(this.#engine.options.ttl, '', args[1]));
-    this.writes.add(() => [[nameOf(key, bytes), write]]);
+    this.writes.add(nameOf(key, bytes), () => write);
   };
 
   expire = (key: Key, ttlMs: number): Promise<boolean> =>
@@ -235,7 +235,7 @@ export class TransactionRun implements api.Transaction {
     const needsStore = written === undefined || written.kind === 'increment';
     const observing = needsStore ? this.#observe(name) : undefined;
     return isThenable(observing) || this.#engine.readBudget?.isSpent()
-      ? this.#later(observing, () => result.call(this, name, written))
+      ? this.#later(observing, result.bind(this, name, written))
       : result.call(this, name, written);
   }
 
@@ -289,7 +289,7 @@ export class TransactionRun implements api.Transaction {
     const value = valueAfter(written, stored?.value, this.#engine.codec);
     if (value === undefined || !(ttlMs || expiresAfter(written, stored))) return false;
     const key = keyBytes(name, this.#engine);
-    this.writes.add(() => [[name, { kind: 'set', key, value, ttlMs, leaseId: undefined }]]);
+    this.writes.add(name, () => ({ kind: 'set', key, value, ttlMs, leaseId: undefined }));
     return true;
   }
 

@@ -48,33 +48,28 @@ export class WriteBuffer implements Writes {
     return isDeleted ? { kind: 'delete', span: spanOfKey(key) } : undefined;
   }
 
-  /** Adds all of the writes that `encode` returns, or none. */
-  add(encode: () => readonly NamedWrite[]): void {
+  /** Adds the write that `encode` returns. */
+  add(name: string, encode: () => Write): void {
     if (this.limitError) throw this.limitError;
-    const { codec, writeBytesMax, outstanding } = this.#engine;
     try {
-      const merged = encode().map(
-        ([name, write]): NamedWrite => [name, mergeWrites(this.get(name), write, codec)],
-      );
-      for (const [name, write] of merged) {
-        const change = bytesOfWrite(write) - bytesOfWrite(this.byKey.get(name));
-        if (this.bytes + change > writeBytesMax) throw tooLarge(writeBytesMax);
-        this.bytes += change;
-        outstanding.count(change);
-        this.byKey.set(name, write);
-        this.#checkCount(this.byKey.size);
-        if (write.kind !== 'set' || !write.keepTtl) continue;
-        this.hasUnresolvedTtls = true;
-        if (write.ttlMs === undefined)
-          this.requiredKeys = (this.requiredKeys ?? new Set()).add(name);
-      }
+      this.#put(name, this.#merged(name, encode()));
     } catch (error) {
-      if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
-      throw error;
+      throw this.#noted(error);
     }
   }
 
-  addOptional([name, write]: NamedWrite): void {
+  /** Adds all of the writes that `encode` returns, or none. */
+  addAll(encode: () => readonly NamedWrite[]): void {
+    if (this.limitError) throw this.limitError;
+    try {
+      const merged = encode().map(([name, write]): NamedWrite => [name, this.#merged(name, write)]);
+      for (const [name, write] of merged) this.#put(name, write);
+    } catch (error) {
+      throw this.#noted(error);
+    }
+  }
+
+  addOptional(name: string, write: Write): void {
     this.#optional ??= new Map();
     this.#optional.set(name, write);
   }
@@ -117,6 +112,29 @@ export class WriteBuffer implements Writes {
   release(): void {
     this.#engine.outstanding.count(-this.bytes);
     this.bytes = 0;
+  }
+
+  #merged(name: string, write: Write): Write {
+    return mergeWrites(this.get(name), write, this.#engine.codec);
+  }
+
+  #put(name: string, write: Write): void {
+    const { writeBytesMax, outstanding } = this.#engine;
+    const change = bytesOfWrite(write) - bytesOfWrite(this.byKey.get(name));
+    if (this.bytes + change > writeBytesMax) throw tooLarge(writeBytesMax);
+    this.bytes += change;
+    outstanding.count(change);
+    this.byKey.set(name, write);
+    this.#checkCount(this.byKey.size);
+    if (write.kind !== 'set' || !write.keepTtl) return;
+    this.hasUnresolvedTtls = true;
+    if (write.ttlMs === undefined) this.requiredKeys = (this.requiredKeys ?? new Set()).add(name);
+  }
+
+  /** Remembers the error if it reports a limit, and returns it. */
+  #noted(error: unknown): unknown {
+    if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
+    return error;
   }
 
   /** A commit must not write a key twice, so this deletes the gaps between the later writes. */

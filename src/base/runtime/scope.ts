@@ -6,7 +6,7 @@
  * A scope ends with its callback. Work that the callback leaves behind still refers to the scope,
  * but no longer sees it.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 
 interface ThreadState {
   readonly storage: AsyncLocalStorage<Scope | undefined>;
@@ -38,7 +38,8 @@ export class Scope<Activity extends object = object> {
 
   /** If `code` returns a lazy query, which starts when it is awaited, that runs in the scope too. */
   run<Given, T>(code: (given: Given) => T, given: Given): Promise<Awaited<T>> {
-    return thread.storage.run(this, () => Promise.resolve(code(given)));
+    // `storage.run` copies the async context twice, to enter and to leave. This copies it once.
+    return new AsyncResource('balsa').runInAsyncScope(this.#enter<Given, T>, this, code, given);
   }
 
   end(): void {
@@ -46,6 +47,11 @@ export class Scope<Activity extends object = object> {
     this.activity = undefined;
     // A callback that starts its own successor would otherwise build an endless chain.
     this.parent = firstOpen(this.parent);
+  }
+
+  #enter<Given, T>(code: (given: Given) => T, given: Given): Promise<Awaited<T>> {
+    thread.storage.enterWith(this);
+    return Promise.resolve(code(given));
   }
 }
 

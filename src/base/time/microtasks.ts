@@ -5,12 +5,22 @@
  */
 import { nextTick } from './real-timers.js';
 
-/** The number of callers of `microtasksDrained` that have not resumed yet. */
+/** The wait that has yet to queue its tick. All callers until then share it. */
+let nextDrain: Promise<void> | undefined;
+/** The number of waits whose callers have not resumed yet. */
 let waiting = 0;
 
-/** Resolves when no microtask is left. Call it from a microtask, for example after an `await`. */
-export async function microtasksDrained(): Promise<void> {
+/** Resolves when no microtask is left. */
+export function microtasksDrained(): Promise<void> {
+  nextDrain ??= drain();
+  return nextDrain;
+}
+
+async function drain(): Promise<void> {
   waiting += 1;
+  // A tick that is queued outside a microtask would run before the microtasks.
+  await undefined;
+  nextDrain = undefined;
   await new Promise<void>(nextTick);
   waiting -= 1;
 }
