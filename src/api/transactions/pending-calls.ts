@@ -4,12 +4,13 @@
  *
  * - A read through `tx`. If one is pending when the callback returns, an `await` is missing, as in
  *   `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and the transaction fails.
- *   The later pages of a scan are only waited for, because a stream reads ahead of its consumer.
+ *   A scan that its consumer has closed is only waited for, because a stream reads ahead.
  * - A _joined_ call of the queue or the cache, which takes `{ tx }`. The transaction waits for it,
  *   and fails if it does.
  *
- * Whether a read is pending must not depend on how fast the store is. Reads therefore resolve in
- * the order of their calls, and each only after all code that can run has run.
+ * A read from memory must be as pending as one that waits for a response. Reads therefore resolve
+ * in the order of their calls, and each only after all code that can run has run. If the callback
+ * also awaits other I/O, an unawaited read may finish first, and then belongs to the transaction.
  */
 import { optionError } from '../../base/options/options.js';
 import { isThenable } from '../../base/runtime/promises.js';
@@ -17,14 +18,19 @@ import { currentScope, inNewScope } from '../../base/runtime/scope.js';
 import { microtasksDrained } from '../../base/time/microtasks.js';
 import type { Activity } from '../call-context.js';
 
+/** An iterator over a range. Its consumer closes it with `return` or `throw`. */
+export interface Scan {
+  isClosed: boolean;
+}
+
 export class PendingCalls {
   /** The number of reads that have begun. */
   reads = 0;
   /** Whether the run is over, so that `tx` can no longer be used. */
   isFinished = false;
   #pendingReads = 0;
-  /** How many of the pending reads are later pages of a scan. */
-  #pendingPages = 0;
+  /** The scans that have a pending read. Each has at most one. */
+  #pendingScans: Set<Scan> | undefined;
   #lastRead: Promise<unknown> | undefined;
   /** The joined calls that `settle` has yet to wait for. They never reject. */
   #joined: Promise<unknown>[] | undefined;
@@ -37,8 +43,15 @@ export class PendingCalls {
     return this.#pendingReads > 0 || this.#joined !== undefined || this.#failure !== undefined;
   }
 
+  /** Whether an `await` is missing, if the callback has returned. */
+  get isAwaitMissing(): boolean {
+    if (this.#pendingReads === 0) return false;
+    const closed = [...(this.#pendingScans ?? [])].filter((scan) => scan.isClosed);
+    return this.#pendingReads > closed.length;
+  }
+
   /** Delivers the result of a read through `tx`. */
-  read<T>(reading: Promise<T> | T, isLaterPage = false): Promise<T> {
+  read<T>(reading: Promise<T> | T, scan?: Scan): Promise<T> {
     this.reads += 1;
     for (let scope = currentScope(); scope; scope = scope.parent) {
       const one = scope.activity as Activity<{ pending: PendingCalls }> | undefined;
@@ -48,9 +61,7 @@ export class PendingCalls {
       if (one?.kind === 'load') one.hasUsedTransaction = true;
     }
     const mustWait = this.#pendingReads > 0 || isThenable(reading);
-    const result = mustWait
-      ? this.#deliverLater(reading, isLaterPage)
-      : this.#deliver(reading as T);
+    const result = mustWait ? this.#deliverLater(reading, scan) : this.#deliver(reading as T);
     this.#lastRead = result;
     return result;
   }
@@ -70,7 +81,7 @@ export class PendingCalls {
    */
   async settle(): Promise<void> {
     while (this.#pendingReads > 0 || this.#joined) {
-      if (this.#pendingReads > this.#pendingPages) this.#failure ??= { reason: missingAwait() };
+      if (this.isAwaitMissing) this.#failure ??= { reason: missingAwait() };
       const pending = [this.#lastRead?.catch(() => undefined), ...(this.#joined ?? [])];
       this.#joined = undefined;
       for (const call of pending) await call;
@@ -103,19 +114,33 @@ export class PendingCalls {
     });
   }
 
-  async #deliverLater<T>(reading: Promise<T> | T, isLaterPage: boolean): Promise<T> {
+  async #deliverLater<T>(reading: Promise<T> | T, scan: Scan | undefined): Promise<T> {
     const previous = this.#pendingReads > 0 ? this.#lastRead : undefined;
     this.#pendingReads += 1;
-    if (isLaterPage) this.#pendingPages += 1;
+    if (scan) this.#pendingScans = (this.#pendingScans ?? new Set()).add(scan);
     try {
       return await reading;
     } finally {
       if (previous) await previous.catch(() => undefined);
       await microtasksDrained();
       this.#pendingReads -= 1;
-      if (isLaterPage) this.#pendingPages -= 1;
+      if (scan) this.#pendingScans?.delete(scan);
     }
   }
+}
+
+/** Creates a scan. A generator queues `return` behind a pending `next`, so it would learn too late. */
+export function openScan<T>(generate: (scan: Scan) => AsyncGenerator<T>): AsyncGenerator<T> {
+  const scan = { isClosed: false };
+  const items = generate(scan);
+  for (const name of ['return', 'throw'] as const) {
+    const close = items[name].bind(items);
+    items[name] = (value: unknown) => {
+      scan.isClosed = true;
+      return close(value);
+    };
+  }
+  return items;
 }
 
 /** Runs balsa's own work for a transaction. It may use the store, and awaits its reads itself. */
@@ -127,6 +152,7 @@ function missingAwait(): Error {
   return optionError(
     'tx',
     "The transaction's callback returned while a read on 'tx' was pending, so an await is missing. " +
-      'Nothing was written. Await every read: for example, replace forEach(async …) with for … of.',
+      'Nothing was written. Await every read: for example, replace forEach(async …) with for … of. ' +
+      'To leave a stream early, use break in a for await loop instead of find() or some().',
   );
 }

@@ -34,7 +34,7 @@ import { deferError, noTtlToKeep, rejectSoon } from '../store-errors.js';
 import { decodeAt } from '../stored-value.js';
 import { incrementOf, setOf } from '../writes/write.js';
 import type { KeyLocker, Observation } from './key-locks.js';
-import { PendingCalls } from './pending-calls.js';
+import { openScan, PendingCalls, type Scan } from './pending-calls.js';
 import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.js';
 import { observeLatest, type RunEngine, type RunHints, type RunOwner } from './run-engine.js';
 import { RunReader } from './run-reader.js';
@@ -96,14 +96,18 @@ export class TransactionRun implements api.Transaction {
   entries = <T = Value>(
     range?: api.TransactionRange,
     options?: api.TransactionRangeOptions,
-  ): AsyncIterableIterator<StoreEntry<T>> =>
-    this.#scan(this.#queryOf(range, options), 'entries', (found) => this.#entryOf<T>(found));
+  ): AsyncIterableIterator<StoreEntry<T>> => {
+    const query = this.#queryOf(range, options);
+    return openScan((scan) => this.#scan(scan, query, 'entries', (one) => this.#entryOf<T>(one)));
+  };
 
   keys = (
     range?: api.TransactionRange,
     options?: api.TransactionRangeOptions,
-  ): AsyncIterableIterator<string> =>
-    this.#scan(this.#queryOf(range, options), 'keys', ({ key }) => key);
+  ): AsyncIterableIterator<string> => {
+    const query = this.#queryOf(range, options);
+    return openScan((scan) => this.#scan(scan, query, 'keys', ({ key }) => key));
+  };
 
   count = async (
     range?: api.TransactionRange,
@@ -335,31 +339,26 @@ export class TransactionRun implements api.Transaction {
   }
 
   async *#scan<T>(
+    scan: Scan,
     query: () => RangeQuery,
     what: 'entries' | 'keys',
     itemOf: (found: MergedKey) => T,
   ): AsyncGenerator<T> {
     const read = this.#beginRange(query);
-    let hasYielded = false;
-    for await (const found of read.merge(this.#pages(read, what, () => hasYielded))) {
-      hasYielded = true;
+    for await (const found of read.merge(this.#pages(read, what, scan))) {
       yield itemOf(found);
       this.#checkOpen();
     }
   }
 
   /** Yields the stored pages of a range at the run's revision. A count has a single page. */
-  async *#pages(
-    read: RangeRead,
-    what: PageQuery['what'],
-    isUnderWay = (): boolean => false,
-  ): AsyncGenerator<Page> {
+  async *#pages(read: RangeRead, what: PageQuery['what'], scan?: Scan): AsyncGenerator<Page> {
     const { span, reverse } = read.query;
     if (isEmptySpan(span)) return;
     this.reader.hold();
-    await this.pending.read(this.#locker.take(lockOfRange(span)));
+    await this.pending.read(this.#locker.take(lockOfRange(span)), scan);
     const readPage: ReadPage = (query, call) =>
-      this.pending.read(this.reader.readPage({ ...query, isRaw: true }, call), isUnderWay());
+      this.pending.read(this.reader.readPage({ ...query, isRaw: true }, call), scan);
     const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
     for (let agrees = false; !agrees;) {
       this.#checkOpen();

@@ -14,6 +14,10 @@ import { codeOf, type Fact, gate } from './stage.js';
 
 const refused = 'RAFT_INVALID_OPTION';
 
+const pause = async (microtasks: number) => {
+  for (let left = microtasks; left > 0; left -= 1) await undefined;
+};
+
 const storeCalls = {
   get: (store) => store.get('a'),
   peek: (store) => store.peek('a'),
@@ -46,6 +50,7 @@ const storeCalls = {
 export function testCallContext(fact: Fact, longFact: Fact): void {
   testRefusals(fact, idleAndBusy(fact, longFact));
   testPendingReads(idleAndBusy(fact, longFact));
+  testLongScans(fact);
   testLocks(fact, idleAndBusy(fact, longFact));
 }
 
@@ -146,19 +151,6 @@ function testRefusals(fact: Fact, busyFact: Fact): void {
     t.is(await later, 'done');
   });
 
-  fact('a stream may be left while it reads the next page', async (t, { store }) => {
-    const keys = Array.from({ length: 1_010 }, (_, at) => `a/${1_000 + at}`);
-    for (let at = 0; at < keys.length; at += 101)
-      await store.setMany(keys.slice(at, at + 101).map((key) => [key, 1]));
-
-    // The first page ends with the thousandth key.
-    for (const wanted of keys.slice(996, 1_001)) {
-      const find = (tx) => Readable.from(tx.keys({ prefix: 'a/' })).find((key) => key === wanted);
-
-      t.is(await store.transaction(find), wanted);
-    }
-  });
-
   fact("a lock's listeners run outside the caller's context", async (t, { store }) => {
     const lock = await store.lock('l');
     let heard: Promise<unknown> | undefined;
@@ -172,9 +164,6 @@ function testRefusals(fact: Fact, busyFact: Fact): void {
 }
 
 function testPendingReads(fact: Fact): void {
-  const pause = async (microtasks: number) => {
-    for (let left = microtasks; left > 0; left -= 1) await undefined;
-  };
   const reads = [
     (tx) => tx.get('a'),
     (tx) => tx.get('own'),
@@ -217,6 +206,17 @@ function testPendingReads(fact: Fact): void {
       t.is(await store.transaction(() => 'unused', options), 'unused');
     },
   );
+
+  fact('code that an unawaited read resumes cannot write to the store', async (t, { store }) => {
+    let copying: Promise<unknown> | undefined;
+
+    const running = store.transaction((tx) => {
+      copying = codeOf(async () => store.set('copy', (await tx.get('a')) ?? 0));
+    });
+
+    await t.throwsAsync(running, { code: refused, message: /Nothing was written/ });
+    t.deepEqual([await copying, await store.get('copy')], [refused, undefined]);
+  });
 
   fact('a read resolves only after the code that earlier reads resume', async (t, { store }) => {
     await store.transaction(async (tx) => {
@@ -298,5 +298,56 @@ function testLocks(fact: Fact, busyFact: Fact): void {
     await background;
 
     t.deepEqual(order, ['holder', 'background']);
+  });
+}
+
+/** The first page of a scan ends with its thousandth key. */
+function testLongScans(fact: Fact): void {
+  const keys = Array.from({ length: 1_010 }, (_, at) => `a/${1_000 + at}`);
+  const fill = async (store) => {
+    for (let at = 0; at < keys.length; at += 101)
+      await store.setMany(keys.slice(at, at + 101).map((key) => [key, 1]));
+  };
+  const searches = [
+    async (scan, wanted) => {
+      for await (const key of Readable.from(scan)) if (key === wanted) return key;
+    },
+    async (scan, wanted) => {
+      const count = keys.indexOf(wanted) + 1;
+      return (await Readable.from(scan).take(count).toArray()).at(-1);
+    },
+  ];
+
+  fact('a stream may be closed while it reads the next page @slow', async (t, { store }) => {
+    await fill(store);
+
+    for (const search of searches) {
+      for (const wanted of keys.slice(998, 1_001)) {
+        await store.transaction(async (tx) =>
+          tx.set('found', await search(tx.keys({ prefix: 'a/' }), wanted)),
+        );
+
+        t.is(await store.get('found'), wanted);
+      }
+    }
+  });
+
+  fact('a missing await is found while a scan reads its next page @slow', async (t, { store }) => {
+    await fill(store);
+
+    const running = store.transaction(async (tx) => {
+      const { promise: isPageOver, resolve } = Promise.withResolvers();
+      let count = 0;
+      const countKeys = async () => {
+        for await (const _ of tx.keys({ prefix: 'a/' })) if (++count === 1_000) resolve();
+      };
+      void countKeys();
+      await isPageOver;
+      await pause(40);
+      tx.set('count', count);
+    });
+
+    await t.throwsAsync(running, { code: refused, message: /await is missing/ });
+    t.is(await store.get('count'), undefined);
   });
 }
