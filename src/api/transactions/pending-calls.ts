@@ -4,7 +4,7 @@
  *
  * - A read through `tx`. If one is pending when the callback returns, an `await` is missing, as in
  *   `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and the transaction fails.
- *   A scan that its consumer has closed is only waited for, because a stream reads ahead.
+ *   A scan that its consumer has left is only waited for, because a stream reads ahead.
  * - A _joined_ call of the queue or the cache, which takes `{ tx }`. The transaction waits for it,
  *   and fails if it does.
  *
@@ -18,9 +18,11 @@ import { currentScope, inNewScope } from '../../base/runtime/scope.js';
 import { microtasksDrained } from '../../base/time/microtasks.js';
 import type { Activity } from '../call-context.js';
 
-/** An iterator over a range. Its consumer closes it with `return` or `throw`. */
+/** An iterator over a range. */
 export interface Scan {
-  isClosed: boolean;
+  hasYielded: boolean;
+  /** Whether the consumer has called `return` or `throw` after it had received an item. */
+  isLeft: boolean;
 }
 
 export class PendingCalls {
@@ -46,8 +48,8 @@ export class PendingCalls {
   /** Whether an `await` is missing, if the callback has returned. */
   get isAwaitMissing(): boolean {
     if (this.#pendingReads === 0) return false;
-    const closed = [...(this.#pendingScans ?? [])].filter((scan) => scan.isClosed);
-    return this.#pendingReads > closed.length;
+    const left = [...(this.#pendingScans ?? [])].filter((scan) => scan.isLeft);
+    return this.#pendingReads > left.length;
   }
 
   /** Delivers the result of a read through `tx`. */
@@ -131,12 +133,12 @@ export class PendingCalls {
 
 /** Creates a scan. A generator queues `return` behind a pending `next`, so it would learn too late. */
 export function openScan<T>(generate: (scan: Scan) => AsyncGenerator<T>): AsyncGenerator<T> {
-  const scan = { isClosed: false };
+  const scan = { hasYielded: false, isLeft: false };
   const items = generate(scan);
   for (const name of ['return', 'throw'] as const) {
     const close = items[name].bind(items);
     items[name] = (value: unknown) => {
-      scan.isClosed = true;
+      scan.isLeft = scan.hasYielded;
       return close(value);
     };
   }
@@ -153,6 +155,6 @@ function missingAwait(): Error {
     'tx',
     "The transaction's callback returned while a read on 'tx' was pending, so an await is missing. " +
       'Nothing was written. Await every read: for example, replace forEach(async …) with for … of. ' +
-      'To leave a stream early, use break in a for await loop instead of find() or some().',
+      'A stream reads ahead, so to stop early, use for await on tx.entries() or tx.keys() itself.',
   );
 }

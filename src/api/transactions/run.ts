@@ -346,6 +346,7 @@ export class TransactionRun implements api.Transaction {
   ): AsyncGenerator<T> {
     const read = this.#beginRange(query);
     for await (const found of read.merge(this.#pages(read, what, scan))) {
+      scan.hasYielded = true;
       yield itemOf(found);
       this.#checkOpen();
     }

@@ -134,7 +134,7 @@ class TransactionLoop<T> implements RunOwner {
     try {
       const value = await scope.run(this.#code, run);
       // The next steps may wait for the store, and no verdict may depend on how long that takes.
-      // Only the code behind a missing `await` stays in the scope, so that it cannot write.
+      // After a missing `await`, the scope also covers the code that the pending reads resume.
       if (!run.pending.isAwaitMissing) scope.end();
       if (run.pending.needsSettling) await run.pending.settle();
       this.interruption.throwIfReached();

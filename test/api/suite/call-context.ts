@@ -332,6 +332,15 @@ function testLongScans(fact: Fact): void {
     }
   });
 
+  fact('closing a scan does not excuse its first read', async (t, { store }) => {
+    const running = store.transaction((tx) => {
+      const scan = tx.keys({ prefix: 'a/' });
+      void Promise.all([scan.next(), scan.return()]);
+    });
+
+    await t.throwsAsync(running, { code: refused, message: /await is missing/ });
+  });
+
   fact('a missing await is found while a scan reads its next page @slow', async (t, { store }) => {
     await fill(store);
 
