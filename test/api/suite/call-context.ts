@@ -323,11 +323,8 @@ function testLongScans(fact: Fact): void {
 
     for (const search of searches) {
       for (const wanted of keys.slice(998, 1_001)) {
-        await store.transaction(async (tx) =>
-          tx.set('found', await search(tx.keys({ prefix: 'a/' }), wanted)),
-        );
-
-        t.is(await store.get('found'), wanted);
+        // On etcd, a transaction that writes cannot read this many keys.
+        t.is(await store.transaction((tx) => search(tx.keys({ prefix: 'a/' }), wanted)), wanted);
       }
     }
   });
