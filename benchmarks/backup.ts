@@ -10,18 +10,18 @@
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { mebibytes, ms } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { writeKeys } from '../src/lab/load/load.js';
-import { SteadyLoad } from '../src/lab/load/steady-load.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+import { mebibytes, ms } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { writeKeys } from '../src/lab/load/load.ts';
+import { SteadyLoad } from '../src/lab/load/steady-load.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.ts';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 /** The duration of each round's baseline stage, in which the client writes undisturbed. */
 const baselineMs = 1_000;

@@ -13,20 +13,20 @@
  * - `cache/writes.ts`: the bytes written to the store per miss and per hit.
  */
 
-import { count, ratioText } from '../src/base/format/figures.js';
-import type { ValuesOf } from '../src/base/options/setting.js';
-import { hitRatios } from './cache/hit-ratios.js';
-import { hitKeys, hitSliceMs, hits } from './cache/hits.js';
-import { memory } from './cache/memory.js';
-import { type CacheRow, options, parts, type Run } from './cache/run.js';
-import { processCount, setSliceMs, sets } from './cache/sets.js';
-import { generatedTraces, readTrace } from './cache/traces.js';
-import { writes } from './cache/writes.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { inUnit, ratioColumns } from './harness/ratio-row.js';
-import { isRedisInstalled } from './harness/redis-server.js';
-import { Subject } from './harness/subject.js';
-import { changeBytes } from './jobs/cache-writes.js';
+import { count, ratioText } from '../src/base/format/figures.ts';
+import type { ValuesOf } from '../src/base/options/setting.ts';
+import { hitRatios } from './cache/hit-ratios.ts';
+import { hitKeys, hitSliceMs, hits } from './cache/hits.ts';
+import { memory } from './cache/memory.ts';
+import { type CacheRow, options, parts, type Run } from './cache/run.ts';
+import { processCount, setSliceMs, sets } from './cache/sets.ts';
+import { generatedTraces, readTrace } from './cache/traces.ts';
+import { writes } from './cache/writes.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { inUnit, ratioColumns } from './harness/ratio-row.ts';
+import { isRedisInstalled } from './harness/redis-server.ts';
+import { Subject } from './harness/subject.ts';
+import { changeBytes } from './jobs/cache-writes.ts';
 
 export const cache: Benchmark = benchmark({
   name: 'cache',

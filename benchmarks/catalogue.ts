@@ -12,37 +12,37 @@
  * - `cache/` and `cluster/` contain the parts of the cache and throughput benchmarks.
  * - `report/` runs the benchmarks and generates docs/benchmarks.md from their results.
  */
-import { backup } from './backup.js';
-import { cache } from './cache.js';
-import { catchUp } from './catch-up.js';
-import { changes } from './changes.js';
-import { compare } from './compare.js';
-import { downtime } from './downtime.js';
-import { etcd } from './etcd.js';
-import { failover } from './failover.js';
-import { growth } from './growth.js';
-import type { Benchmark } from './harness/benchmark.js';
-import { idle } from './idle.js';
-import { mailbox } from './mailbox.js';
-import { outgrow } from './outgrow.js';
-import { pauses } from './pauses.js';
-import { processes } from './processes.js';
-import { queue } from './queue.js';
-import { ratios } from './ratios.js';
-import { recovery } from './recovery.js';
-import { reelection } from './reelection.js';
-import { replace } from './replace.js';
-import { restart } from './restart.js';
-import { simulate } from './simulate.js';
-import { simulation } from './simulation.js';
-import { single } from './single.js';
-import { sizes } from './sizes.js';
-import { snapshot } from './snapshot.js';
-import { start } from './start.js';
-import { sync } from './sync.js';
-import { throughput } from './throughput.js';
-import { transactions } from './transactions.js';
-import { verbs } from './verbs.js';
+import { backup } from './backup.ts';
+import { cache } from './cache.ts';
+import { catchUp } from './catch-up.ts';
+import { changes } from './changes.ts';
+import { compare } from './compare.ts';
+import { downtime } from './downtime.ts';
+import { etcd } from './etcd.ts';
+import { failover } from './failover.ts';
+import { growth } from './growth.ts';
+import type { Benchmark } from './harness/benchmark.ts';
+import { idle } from './idle.ts';
+import { mailbox } from './mailbox.ts';
+import { outgrow } from './outgrow.ts';
+import { pauses } from './pauses.ts';
+import { processes } from './processes.ts';
+import { queue } from './queue.ts';
+import { ratios } from './ratios.ts';
+import { recovery } from './recovery.ts';
+import { reelection } from './reelection.ts';
+import { replace } from './replace.ts';
+import { restart } from './restart.ts';
+import { simulate } from './simulate.ts';
+import { simulation } from './simulation.ts';
+import { single } from './single.ts';
+import { sizes } from './sizes.ts';
+import { snapshot } from './snapshot.ts';
+import { start } from './start.ts';
+import { sync } from './sync.ts';
+import { throughput } from './throughput.ts';
+import { transactions } from './transactions.ts';
+import { verbs } from './verbs.ts';
 
 /** All benchmarks, in the order of the help text. Plain `balsa bench` runs the first one. */
 export const benchmarks: readonly Benchmark[] = [

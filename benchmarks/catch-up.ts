@@ -9,20 +9,20 @@
  *                                                    restart  caught up
  */
 
-import { micros, ms } from '../src/base/format/figures.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import type { Cluster } from '../src/cluster/cluster.js';
-import { statusOf } from '../src/lab/load/kill-leader.js';
-import { writeKeys } from '../src/lab/load/load.js';
-import { SteadyLoad } from '../src/lab/load/steady-load.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import type { NodeId } from '../src/raft/index.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { Network, networkSettings } from './harness/network.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+import { micros, ms } from '../src/base/format/figures.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import type { Cluster } from '../src/cluster/cluster.ts';
+import { statusOf } from '../src/lab/load/kill-leader.ts';
+import { writeKeys } from '../src/lab/load/load.ts';
+import { SteadyLoad } from '../src/lab/load/steady-load.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.ts';
+import type { NodeId } from '../src/raft/index.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import { Network, networkSettings } from './harness/network.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 export const catchUp: Benchmark = benchmark({
   name: 'catch-up',

@@ -7,12 +7,12 @@
  * "taken back" if another leader overwrites its log entry.
  */
 import { availableParallelism } from 'node:os';
-import { counted } from '../src/base/format/figures.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { runSeeds } from '../src/lab/sim/seed-pool.js';
-import type { SeedReport } from '../src/lab/sim/simulation.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { counted } from '../src/base/format/figures.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { runSeeds } from '../src/lab/sim/seed-pool.ts';
+import type { SeedReport } from '../src/lab/sim/simulation.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
 
 export const changes: Benchmark = benchmark({
   name: 'changes',

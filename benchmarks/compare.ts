@@ -9,16 +9,16 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { micros, ms } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting, type ValuesOf } from '../src/base/options/setting.js';
-import { systemClock } from '../src/base/time/clock.js';
-import { createCluster } from '../src/cluster/create-cluster.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
-import { loadInstalled } from './harness/installed-package.js';
+import { micros, ms } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting, type ValuesOf } from '../src/base/options/setting.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import { createCluster } from '../src/cluster/create-cluster.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.ts';
+import { loadInstalled } from './harness/installed-package.ts';
 
 /**
  * The common interface of the stores under comparison. Methods may be synchronous or return a

@@ -7,20 +7,20 @@
  * catch up. At the end, the writes are read back to check that none was lost.
  */
 
-import { ms } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { createCluster } from '../src/cluster/create-cluster.js';
-import { killLeader, leaderOf } from '../src/lab/load/kill-leader.js';
-import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import type { NodeId } from '../src/raft/index.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { Network, networkSettings } from './harness/network.js';
-import * as settings from './harness/settings.js';
-import { type Trial, waitForAllApplied } from './jobs/failovers.js';
+import { ms } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { createCluster } from '../src/cluster/create-cluster.ts';
+import { killLeader, leaderOf } from '../src/lab/load/kill-leader.ts';
+import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import type { NodeId } from '../src/raft/index.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { Network, networkSettings } from './harness/network.ts';
+import * as settings from './harness/settings.ts';
+import { type Trial, waitForAllApplied } from './jobs/failovers.ts';
 
 /** Injects a fault, and resolves to a function that undoes it. */
 type InjectFault = (trial: Trial, leader: NodeId) => Promise<() => unknown>;

@@ -12,26 +12,26 @@
  * 3. Verify that both clusters performed the writes that they acknowledged.
  */
 
-import { spreadOf } from '../src/base/format/spread.js';
-import type { ValuesOf } from '../src/base/options/setting.js';
-import { loadGrpc } from '../src/etcd/connection/grpc.js';
-import { clientOnThisThread } from '../src/lab/load/clients.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import { Windows } from '../src/lab/load/windows.js';
-import type { WriteRecord } from '../src/lab/load/write-record.js';
-import { pause } from '../src/lab/measure/stopwatch.js';
+import { spreadOf } from '../src/base/format/spread.ts';
+import type { ValuesOf } from '../src/base/options/setting.ts';
+import { loadGrpc } from '../src/etcd/connection/grpc.ts';
+import { clientOnThisThread } from '../src/lab/load/clients.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import { Windows } from '../src/lab/load/windows.ts';
+import type { WriteRecord } from '../src/lab/load/write-record.ts';
+import { pause } from '../src/lab/measure/stopwatch.ts';
 import {
   type Benchmark,
   benchmark,
   type Context,
   latencyColumns,
   type Result,
-} from './harness/benchmark.js';
-import { cpuSecondsOf, openEtcdLoad } from './harness/etcd/etcd-load.js';
-import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
-import { h2loadVersion } from './harness/etcd/h2load.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+} from './harness/benchmark.ts';
+import { cpuSecondsOf, openEtcdLoad } from './harness/etcd/etcd-load.ts';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.ts';
+import { h2loadVersion } from './harness/etcd/h2load.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 interface Comparison extends Result {
   readonly cases: readonly Case[];

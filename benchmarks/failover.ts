@@ -9,17 +9,17 @@
  * only possible within one process, to match the behaviour on a real network.
  */
 
-import { ms } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { flag, integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { Network, networkSettings } from './harness/network.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { timeFailovers } from './jobs/failovers.js';
+import { ms } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { flag, integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import { Network, networkSettings } from './harness/network.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { timeFailovers } from './jobs/failovers.ts';
 
 export const failover: Benchmark = benchmark({
   name: 'failover',

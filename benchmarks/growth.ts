@@ -5,16 +5,16 @@
  * Each store size is measured in fresh child processes. For each size after the first, the table
  * names the metric that grew the most and compares its growth with that of the data.
  */
-import { count, mebibytes, micros, ms, ratioText } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { runJob } from './harness/job-process.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { dataBytesOf } from './jobs/keys.js';
+import { count, mebibytes, micros, ms, ratioText } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { runJob } from './harness/job-process.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { dataBytesOf } from './jobs/keys.ts';
 
 type FigureName = 'getMicros' | 'setMicros' | 'rangeMicros' | 'fillMicros' | 'peakBytes' | 'openMs';
 

@@ -7,15 +7,15 @@
  * elapsed time.
  */
 
-import { mebibytes, percent } from '../src/base/format/figures.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { runJob } from './harness/job-process.js';
-import { coresOfEtcd, coresOfRedis, type Place } from './harness/light-load-peers.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import type { LightLoad } from './jobs/light-load.js';
+import { mebibytes, percent } from '../src/base/format/figures.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { runJob } from './harness/job-process.ts';
+import { coresOfEtcd, coresOfRedis, type Place } from './harness/light-load-peers.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import type { LightLoad } from './jobs/light-load.ts';
 
 /** How long to wait after the last write so that the idle nodes go to sleep. */
 const settleMs = 2_000;

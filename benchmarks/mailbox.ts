@@ -16,19 +16,19 @@ import {
   type Child,
   openGuest,
   Supervisor,
-} from '../src/actor/index.js';
-import { systemClock } from '../src/base/time/clock.js';
-import { builtFile } from '../src/built-file.js';
+} from '../src/actor/index.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import { builtFile } from '../src/built-file.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from '../src/lab/load/latency.js';
-import { pause } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
-import { floodKind, pingKind } from './harness/mailbox-peer.js';
-import * as settings from './harness/settings.js';
+} from '../src/lab/load/latency.ts';
+import { pause } from '../src/lab/measure/stopwatch.ts';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.ts';
+import { floodKind, pingKind } from './harness/mailbox-peer.ts';
+import * as settings from './harness/settings.ts';
 
 export const mailbox: Benchmark = benchmark({
   name: 'mailbox',

@@ -7,27 +7,27 @@
  * flight, and the first write of a new store. It then measures the throughput of a watch, and checks that the revisions it delivers are
  * consecutive and have the expected number of changes.
  */
-import type { Store } from '../src/api/store.js';
-import { count, micros } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting, type ValuesOf } from '../src/base/options/setting.js';
-import { systemClock } from '../src/base/time/clock.js';
-import { loadGrpc } from '../src/etcd/connection/grpc.js';
-import { methods } from '../src/etcd/protobuf/messages.js';
-import { encode } from '../src/etcd/protobuf/wire.js';
-import { openEtcdStore } from '../src/etcd/store.js';
+import type { Store } from '../src/api/store.ts';
+import { count, micros } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting, type ValuesOf } from '../src/base/options/setting.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import { loadGrpc } from '../src/etcd/connection/grpc.ts';
+import { methods } from '../src/etcd/protobuf/messages.ts';
+import { encode } from '../src/etcd/protobuf/wire.ts';
+import { openEtcdStore } from '../src/etcd/store.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyCounts,
   type LatencyMicros,
   summarizeLatencies,
-} from '../src/lab/load/latency.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
-import * as settings from './harness/settings.js';
+} from '../src/lab/load/latency.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.ts';
+import * as settings from './harness/settings.ts';
 
 const options = {
   valueBytes: settings.valueBytes,

@@ -7,16 +7,16 @@
  * benchmark drives the state machine directly, without Raft, disk or worker threads.
  */
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../src/base/errors.js';
-import { ms } from '../src/base/format/figures.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { Prng } from '../src/base/prng.js';
-import { systemClock } from '../src/base/time/clock.js';
-import { BatchWriter } from '../src/protocol/batch-writer.js';
-import { StateMachine } from '../src/state-machine/state-machine.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
+import { RaftError } from '../src/base/errors.ts';
+import { ms } from '../src/base/format/figures.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { Prng } from '../src/base/prng.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import { BatchWriter } from '../src/protocol/batch-writer.ts';
+import { StateMachine } from '../src/state-machine/state-machine.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
 
 const setsPerEntry = 1_000;
 

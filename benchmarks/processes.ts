@@ -21,21 +21,21 @@
  * that changes in machine speed affect them equally.
  */
 
-import { count } from '../src/base/format/figures.js';
-import type { ValuesOf } from '../src/base/options/setting.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { ParticipantGroup } from './harness/participant-process.js';
-import { ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
-import { Subject } from './harness/subject.js';
-import { counterLoad } from './jobs/counters.js';
-import { loadKeys, serverKeys } from './jobs/participant.js';
-import { recordTtlMs } from './jobs/safe-calls.js';
-import { echoBytes } from './jobs/targets.js';
-import { measureHostFailovers } from './processes/failovers.js';
-import { cpuMeter, idleJoiners, openIdle } from './processes/idle.js';
-import { measurePlainCalls } from './processes/plain-calls.js';
-import { options, rowsOf, sliceMs, smallKeys } from './processes/run.js';
-import { compareWithRedis, hotKey, safeOutstanding } from './processes/server-calls.js';
+import { count } from '../src/base/format/figures.ts';
+import type { ValuesOf } from '../src/base/options/setting.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { ParticipantGroup } from './harness/participant-process.ts';
+import { ratioColumns, ratioRowsOf } from './harness/ratio-row.ts';
+import { Subject } from './harness/subject.ts';
+import { counterLoad } from './jobs/counters.ts';
+import { loadKeys, serverKeys } from './jobs/participant.ts';
+import { recordTtlMs } from './jobs/safe-calls.ts';
+import { echoBytes } from './jobs/targets.ts';
+import { measureHostFailovers } from './processes/failovers.ts';
+import { cpuMeter, idleJoiners, openIdle } from './processes/idle.ts';
+import { measurePlainCalls } from './processes/plain-calls.ts';
+import { options, rowsOf, sliceMs, smallKeys } from './processes/run.ts';
+import { compareWithRedis, hotKey, safeOutstanding } from './processes/server-calls.ts';
 
 export const processes: Benchmark = benchmark({
   name: 'processes',

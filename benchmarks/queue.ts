@@ -13,27 +13,27 @@
  */
 
 import { join } from 'node:path';
-import { count } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer, oneOf, optional } from '../src/base/options/options.js';
-import { setting, type ValuesOf } from '../src/base/options/setting.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { loadInstalled } from './harness/installed-package.js';
-import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
-import { PeerFailure } from './harness/peer-failure.js';
+import { count } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer, oneOf, optional } from '../src/base/options/options.ts';
+import { setting, type ValuesOf } from '../src/base/options/setting.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { stopwatch } from '../src/lab/measure/stopwatch.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { loadInstalled } from './harness/installed-package.ts';
+import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.ts';
+import { PeerFailure } from './harness/peer-failure.ts';
 import {
   type Figure,
   type RatioRow,
   ratioColumns,
   ratioRowsOf,
   withReference,
-} from './harness/ratio-row.js';
-import { isRedisInstalled, startRedis } from './harness/redis-server.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { batchJobs, type JobKind, pauseMs, pollMs, type WorkerStats } from './jobs/queues.js';
+} from './harness/ratio-row.ts';
+import { isRedisInstalled, startRedis } from './harness/redis-server.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { batchJobs, type JobKind, pauseMs, pollMs, type WorkerStats } from './jobs/queues.ts';
 
 const processCount = 4;
 const concurrencies = [2, 16] as const;

@@ -7,15 +7,15 @@
  * of balsa. This file defines the command and computes the ratios. The measurements, called parts,
  * are in `harness/ratio-parts.ts`.
  */
-import { count } from '../src/base/format/figures.js';
-import { decimal, integer, oneOf, optional } from '../src/base/options/options.js';
-import { setting, type ValuesOf } from '../src/base/options/setting.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { against, findBuild } from './harness/other-build.js';
-import { parts, passes, smallKeys } from './harness/ratio-parts.js';
-import { type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+import { count } from '../src/base/format/figures.ts';
+import { decimal, integer, oneOf, optional } from '../src/base/options/options.ts';
+import { setting, type ValuesOf } from '../src/base/options/setting.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { against, findBuild } from './harness/other-build.ts';
+import { parts, passes, smallKeys } from './harness/ratio-parts.ts';
+import { type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 /** A result row, tagged with the name of the part that produced it. */
 export interface PartRow extends RatioRow {

@@ -7,22 +7,22 @@
  * always including the leader. Needing more than one term means that the vote was split.
  */
 
-import { count, counted, ms, percent } from '../src/base/format/figures.js';
-import type { PlotMark } from '../src/base/format/plot/plot.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer, oneOf, optionError } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { Prng } from '../src/base/prng.js';
-import { systemClock } from '../src/base/time/clock.js';
-import type { Cluster } from '../src/cluster/cluster.js';
-import { leaderOf, statusOf } from '../src/lab/load/kill-leader.js';
-import { pause } from '../src/lab/measure/stopwatch.js';
-import type { NodeId } from '../src/raft/index.js';
-import { minorityOf } from '../src/raft/quorum.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { Network, networkSettings } from './harness/network.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+import { count, counted, ms, percent } from '../src/base/format/figures.ts';
+import type { PlotMark } from '../src/base/format/plot/plot.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer, oneOf, optionError } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { Prng } from '../src/base/prng.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import type { Cluster } from '../src/cluster/cluster.ts';
+import { leaderOf, statusOf } from '../src/lab/load/kill-leader.ts';
+import { pause } from '../src/lab/measure/stopwatch.ts';
+import type { NodeId } from '../src/raft/index.ts';
+import { minorityOf } from '../src/raft/quorum.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import { Network, networkSettings } from './harness/network.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 /**
  * How the nodes fail. `cut` isolates them from the other nodes, like the `fail_node` command of the

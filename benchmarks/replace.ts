@@ -7,15 +7,15 @@
  *     keys are written │ steady load: before │ during │ after
  *                               replaceNode called   resolved
  */
-import { micros, ms, ratioText } from '../src/base/format/figures.js';
-import { writeKeys } from '../src/lab/load/load.js';
-import { SteadyLoad } from '../src/lab/load/steady-load.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { Network, networkSettings } from './harness/network.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+import { micros, ms, ratioText } from '../src/base/format/figures.ts';
+import { writeKeys } from '../src/lab/load/load.ts';
+import { SteadyLoad } from '../src/lab/load/steady-load.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import { Network, networkSettings } from './harness/network.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 /** The length of the JIT warm-up, as a fraction of `--seconds`. */
 const warmUpShare = 0.5;

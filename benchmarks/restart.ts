@@ -7,17 +7,17 @@
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { mebibytes, ms } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer, optional } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { writeKeys } from '../src/lab/load/load.js';
-import { type LoadVerdict, verifyRun } from '../src/lab/load/verdict.js';
-import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { timeOpening } from './jobs/opening.js';
+import { mebibytes, ms } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer, optional } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { writeKeys } from '../src/lab/load/load.ts';
+import { type LoadVerdict, verifyRun } from '../src/lab/load/verdict.ts';
+import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { timeOpening } from './jobs/opening.ts';
 
 export const restart: Benchmark = benchmark({
   name: 'restart',

@@ -6,12 +6,12 @@
  * seed. The benchmark runs a small test without faults and then with the default faults.
  * `simulation.ts` measures the underlying simulator on balsa's own scenarios instead.
  */
-import { RaftError } from '../src/base/errors.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import type { Sim } from '../src/lab/test/index.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { RaftError } from '../src/base/errors.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { stopwatch } from '../src/lab/measure/stopwatch.ts';
+import type { Sim } from '../src/lab/test/index.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
 
 const kinds = ['none', 'default'] as const;
 
@@ -31,7 +31,7 @@ export const simulate: Benchmark = benchmark({
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {
     // Imported lazily, because this module changes what other commands would import from Node.js.
-    const entry = await import('../src/lab/test/index.js');
+    const entry = await import('../src/lab/test/index.ts');
     const rows = [];
     for (const faults of kinds) {
       reportProgress(rows.length / kinds.length, `faults: ${faults}`);

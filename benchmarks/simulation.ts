@@ -7,14 +7,14 @@
  * `simulate.ts` measures the public `balsa/test` API instead.
  */
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../src/base/errors.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
-import { runScenario } from '../src/lab/sim/simulation.js';
-import { drawScenario } from '../src/lab/sim/swarm/swarm.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { RaftError } from '../src/base/errors.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { stopwatch } from '../src/lab/measure/stopwatch.ts';
+import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.ts';
+import { runScenario } from '../src/lab/sim/simulation.ts';
+import { drawScenario } from '../src/lab/sim/swarm/swarm.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
 
 const scenarios = { swarm: drawScenario, calm };
 

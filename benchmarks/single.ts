@@ -8,19 +8,19 @@
  * and sync a file, as a leader and one follower must.
  */
 
-import { micros } from '../src/base/format/figures.js';
-import { systemClock } from '../src/base/time/clock.js';
+import { micros } from '../src/base/format/figures.ts';
+import { systemClock } from '../src/base/time/clock.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from '../src/lab/load/latency.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { LatencyFloor } from './harness/latency-floor.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { measureRoundTrip } from './mailbox.js';
+} from '../src/lab/load/latency.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
+import { LatencyFloor } from './harness/latency-floor.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { measureRoundTrip } from './mailbox.ts';
 
 /**
  * The numbers of worker threads that the three nodes share. With 0, the nodes run on the

@@ -6,12 +6,12 @@
  * additional node is therefore its CPU time at least as much as its messages.
  */
 
-import { mebibytes } from '../src/base/format/figures.js';
-import { integer } from '../src/base/options/options.js';
-import type { RunResult } from './cluster/run.js';
-import { measurePoint } from './cluster/sweep.js';
-import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
+import { mebibytes } from '../src/base/format/figures.ts';
+import { integer } from '../src/base/options/options.ts';
+import type { RunResult } from './cluster/run.ts';
+import { measurePoint } from './cluster/sweep.ts';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
 
 interface Size extends RunResult {
   readonly nodes: number;

@@ -8,24 +8,24 @@
  * A turn is one iteration of a node's loop, during which the node cannot do anything else.
  */
 
-import { ms, ratioText } from '../src/base/format/figures.js';
-import { optionError } from '../src/base/options/options.js';
-import type { ValuesOf } from '../src/base/options/setting.js';
-import { Prng } from '../src/base/prng.js';
-import { systemClock } from '../src/base/time/clock.js';
-import type { Cluster } from '../src/cluster/cluster.js';
+import { ms, ratioText } from '../src/base/format/figures.ts';
+import { optionError } from '../src/base/options/options.ts';
+import type { ValuesOf } from '../src/base/options/setting.ts';
+import { Prng } from '../src/base/prng.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import type { Cluster } from '../src/cluster/cluster.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from '../src/lab/load/latency.js';
-import { runLoad, writeKeys } from '../src/lab/load/load.js';
-import { verifyRun } from '../src/lab/load/verdict.js';
-import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
-import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+} from '../src/lab/load/latency.ts';
+import { runLoad, writeKeys } from '../src/lab/load/load.ts';
+import { verifyRun } from '../src/lab/load/verdict.ts';
+import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.ts';
+import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 const options = {
   nodes: settings.nodes,

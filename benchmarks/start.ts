@@ -8,14 +8,14 @@
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { ms } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { builtFile } from '../src/built-file.js';
-import type { ClusterOptions } from '../src/cluster/public-options.js';
-import { openScript } from '../src/replica/node/node-script.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { ms } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { builtFile } from '../src/built-file.ts';
+import type { ClusterOptions } from '../src/cluster/public-options.ts';
+import { openScript } from '../src/replica/node/node-script.ts';
+import { type Benchmark, benchmark } from './harness/benchmark.ts';
 
 interface Case {
   readonly what: string;

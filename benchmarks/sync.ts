@@ -8,11 +8,11 @@
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemClock } from '../src/base/time/clock.js';
-import { countLatency, emptyLatencies, summarizeLatencies } from '../src/lab/load/latency.js';
-import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
+import { systemClock } from '../src/base/time/clock.ts';
+import { countLatency, emptyLatencies, summarizeLatencies } from '../src/lab/load/latency.ts';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
 
 /** The size of the test file, which equals that of a log segment. */
 const fileBytes = 2 ** 24;

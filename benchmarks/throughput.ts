@@ -7,12 +7,12 @@
  * for one run (`measurePoint` measures one combination of options), and parameter sweeps over
  * several combinations.
  */
-import { count, mebibytes, micros } from '../src/base/format/figures.js';
-import { pointSettings } from './cluster/point.js';
-import { measurePoint } from './cluster/sweep.js';
-import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
+import { count, mebibytes, micros } from '../src/base/format/figures.ts';
+import { pointSettings } from './cluster/point.ts';
+import { measurePoint } from './cluster/sweep.ts';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.ts';
 
-export type { RunResult } from './cluster/run.js';
+export type { RunResult } from './cluster/run.ts';
 
 export const throughput: Benchmark = benchmark({
   name: 'throughput',

@@ -9,18 +9,18 @@
  */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { count, ratioText } from '../src/base/format/figures.js';
-import { decimal, integer } from '../src/base/options/options.js';
-import { setting, type ValuesOf } from '../src/base/options/setting.js';
-import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { interleavedMedians } from './harness/interleaving.js';
-import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
-import { PeerFailure } from './harness/peer-failure.js';
-import { isRedisInstalled, startRedis } from './harness/redis-server.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.js';
+import { count, ratioText } from '../src/base/format/figures.ts';
+import { decimal, integer } from '../src/base/options/options.ts';
+import { setting, type ValuesOf } from '../src/base/options/setting.ts';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import { interleavedMedians } from './harness/interleaving.ts';
+import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.ts';
+import { PeerFailure } from './harness/peer-failure.ts';
+import { isRedisInstalled, startRedis } from './harness/redis-server.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.ts';
 
 /** How long one store runs before the next one is measured. */
 const sliceMs = 200;

@@ -9,22 +9,22 @@
  * - `watches`: the delay from a write until all watchers have received the change.
  */
 import { Worker } from 'node:worker_threads';
-import { openGuest } from '../src/actor/guest.js';
-import type { Transaction } from '../src/api/store.js';
-import { isRaftError } from '../src/base/errors.js';
-import { count, micros } from '../src/base/format/figures.js';
-import { spreadOf } from '../src/base/format/spread.js';
-import { integer } from '../src/base/options/options.js';
-import { setting } from '../src/base/options/setting.js';
-import { systemClock } from '../src/base/time/clock.js';
-import { builtFile } from '../src/built-file.js';
-import type { Cluster } from '../src/cluster/cluster.js';
-import { clientsOnPool, openLoadPool } from '../src/lab/load/clients.js';
-import { writeKeys } from '../src/lab/load/load.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { measureRoundTrip } from './mailbox.js';
+import { openGuest } from '../src/actor/guest.ts';
+import type { Transaction } from '../src/api/store.ts';
+import { isRaftError } from '../src/base/errors.ts';
+import { count, micros } from '../src/base/format/figures.ts';
+import { spreadOf } from '../src/base/format/spread.ts';
+import { integer } from '../src/base/options/options.ts';
+import { setting } from '../src/base/options/setting.ts';
+import { systemClock } from '../src/base/time/clock.ts';
+import { builtFile } from '../src/built-file.ts';
+import type { Cluster } from '../src/cluster/cluster.ts';
+import { clientsOnPool, openLoadPool } from '../src/lab/load/clients.ts';
+import { writeKeys } from '../src/lab/load/load.ts';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.ts';
+import * as settings from './harness/settings.ts';
+import { Subject } from './harness/subject.ts';
+import { measureRoundTrip } from './mailbox.ts';
 
 /** One row of the result table. */
 interface Figure {

@@ -11,7 +11,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
 
-const relativeImport = /(?<=(?:from |import ?\(?)['"])\.\.?\/[^'"]+\.js(?=['"])/g;
+const relativeImport = /(?<=(?:from |import ?\(?)['"])\.\.?\/[^'"]+\.[jt]s(?=['"])/g;
 
 /** @param {Record<string, string>} entries The module in dist/src/ for each name. */
 export function writeDeclarations(entries) {
@@ -43,7 +43,9 @@ function declarationOf(module) {
 
 /** @param {string} module */
 function read(module) {
-  return readFileSync(`dist/src/${declarationOf(module)}`, 'utf8');
+  const text = readFileSync(`dist/src/${declarationOf(module)}`, 'utf8');
+  // The compiler keeps the `.ts` of the source's imports.
+  return text.replace(relativeImport, (specifier) => specifier.replace(/ts$/, 'js'));
 }
 
 /**

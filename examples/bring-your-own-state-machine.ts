@@ -5,7 +5,7 @@
  * the leader dies while workers take them. At the end every node has the same queue.
  */
 import { createCluster, RaftError } from 'balsa';
-import type { Command, Question } from './job-queue-machine.js';
+import type { Command, Question } from './job-queue-machine.ts';
 
 const cluster = await createCluster({
   machines: { jobs: new URL('./job-queue-machine.js', import.meta.url) },

@@ -4,7 +4,7 @@
  *     balsa bench --machine ./order-book.ts --workload ./orders.ts
  */
 import type { Client } from 'balsa';
-import type { Order } from './order-book.js';
+import type { Order } from './order-book.ts';
 
 // biome-ignore lint/style/noDefaultExport: `balsa bench` calls the default export.
 export default function placeOrder(

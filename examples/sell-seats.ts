@@ -7,7 +7,7 @@
  * With an etcd, it may run on many machines at once. Each seat is still sold once.
  */
 import { openStore } from 'balsa';
-import { reserve } from './seats.js';
+import { reserve } from './seats.ts';
 
 const store = await openStore(process.env['STORE_URL'] ?? ':memory:');
 

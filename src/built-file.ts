@@ -4,7 +4,7 @@
  * the code, and provides the options for worker pools.
  */
 import type { WorkerOptions } from 'node:worker_threads';
-import { isNodeJs } from './base/runtime/engine.js';
+import { isNodeJs } from './base/runtime/engine.ts';
 
 // A bundler that converts the module format may leave `import.meta.url` undefined. The built files
 // are missing in that case too, so any base URL will do.

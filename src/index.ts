@@ -11,10 +11,10 @@
  * of a copy of that script.
  */
 
-export { deletion } from './api/basic-store.js';
-export { outside } from './api/call-context.js';
-export type { CodecName } from './api/codec.js';
-export { onceRange } from './api/once-records.js';
+export { deletion } from './api/basic-store.ts';
+export { outside } from './api/call-context.ts';
+export type { CodecName } from './api/codec.ts';
+export { onceRange } from './api/once-records.ts';
 export type {
   Atomic,
   AtomicResult,
@@ -70,38 +70,38 @@ export type {
   WriteName,
   WriteOptions,
   WriteResult,
-} from './api/store.js';
-export { type ErrorCode, type ErrorDetails, errorCodes, RaftError } from './base/errors.js';
-export type { WaitOptions } from './base/time/waiting.js';
-export type { Client, MachineClient } from './client/client.js';
-export { type ConnectOptions, connect } from './client/open-clusters.js';
-export type { ClientPort, PortOptions } from './client/port.js';
-export type { MachineSource, TypedMachineClient } from './client/typed-machine.js';
-export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.js';
-export type { Cluster } from './cluster/cluster.js';
-export { createCluster } from './cluster/create-cluster.js';
-export type { EmbeddedStore } from './cluster/embedded-store.js';
-export type { OrClient, WithClients } from './cluster/faults/client-objects.js';
-export type { DiskFaults } from './cluster/faults/disk-faults.js';
-export type { Fault, InjectedMessage } from './cluster/faults/network-faults.js';
-export type { SlowMotionOptions } from './cluster/faults/slow-motion.js';
+} from './api/store.ts';
+export { type ErrorCode, type ErrorDetails, errorCodes, RaftError } from './base/errors.ts';
+export type { WaitOptions } from './base/time/waiting.ts';
+export type { Client, MachineClient } from './client/client.ts';
+export { type ConnectOptions, connect } from './client/open-clusters.ts';
+export type { ClientPort, PortOptions } from './client/port.ts';
+export type { MachineSource, TypedMachineClient } from './client/typed-machine.ts';
+export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.ts';
+export type { Cluster } from './cluster/cluster.ts';
+export { createCluster } from './cluster/create-cluster.ts';
+export type { EmbeddedStore } from './cluster/embedded-store.ts';
+export type { OrClient, WithClients } from './cluster/faults/client-objects.ts';
+export type { DiskFaults } from './cluster/faults/disk-faults.ts';
+export type { Fault, InjectedMessage } from './cluster/faults/network-faults.ts';
+export type { SlowMotionOptions } from './cluster/faults/slow-motion.ts';
 export type {
   AddNodeOptions,
   ChangeLimit,
   ReplaceNodeOptions,
-} from './cluster/membership/options.js';
-export type { ResolvedOptions } from './cluster/options.js';
+} from './cluster/membership/options.ts';
+export type { ResolvedOptions } from './cluster/options.ts';
 export type {
   ClusterOptions,
   RestartOptions,
   SyncPolicy,
   TimeoutRange,
-} from './cluster/public-options.js';
-export type { Distribution } from './network/distribution.js';
-export type { PartitionOptions, ReleaseOptions } from './network/installed.js';
-export type { PartitionShape } from './network/partition.js';
-export type { Effect, LinkOptions, Rule } from './network/rule.js';
-export type { Selector } from './network/selector.js';
+} from './cluster/public-options.ts';
+export type { Distribution } from './network/distribution.ts';
+export type { PartitionOptions, ReleaseOptions } from './network/installed.ts';
+export type { PartitionShape } from './network/partition.ts';
+export type { Effect, LinkOptions, Rule } from './network/rule.ts';
+export type { Selector } from './network/selector.ts';
 export {
   type EtcdCredentials,
   type EtcdOptions,
@@ -109,11 +109,11 @@ export {
   openStore,
   type SharedStatus,
   type SharedStore,
-} from './open-store.js';
-export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.js';
-export type { ClusterEvent, DownReason } from './status/event.js';
-export type { FaultEffect, HeldMessage, SeenMessage } from './status/network-status.js';
-export type { HostEvent, SharedEvent } from './status/shared-event.js';
+} from './open-store.ts';
+export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.ts';
+export type { ClusterEvent, DownReason } from './status/event.ts';
+export type { FaultEffect, HeldMessage, SeenMessage } from './status/network-status.ts';
+export type { HostEvent, SharedEvent } from './status/shared-event.ts';
 export type {
   ClusterMetrics,
   ClusterStatus,
@@ -124,4 +124,4 @@ export type {
   NodeState,
   NodeStatus,
   TurnReport,
-} from './status/status.js';
+} from './status/status.ts';

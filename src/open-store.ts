@@ -5,18 +5,18 @@
  * application can switch between them without code changes. Inside a simulation (`balsa/test`),
  * `openStore` returns the simulated store instead.
  */
-import type { Store, Value } from './api/store.js';
-import { isAddress } from './base/options/address.js';
-import { checkOption, flag, optionError, undefinedValue } from './base/options/options.js';
-import { simulatedStore } from './base/runtime/simulated.js';
-import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
-import { memoryAdvice } from './cluster/data-dir-names.js';
-import type { EmbeddedStore } from './cluster/embedded-store.js';
-import type { ClusterOptions } from './cluster/public-options.js';
-import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
-import { openShared } from './cluster/shared/shared-store.js';
-import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
-import { openEtcdStore } from './etcd/store.js';
+import type { Store, Value } from './api/store.ts';
+import { isAddress } from './base/options/address.ts';
+import { checkOption, flag, optionError, undefinedValue } from './base/options/options.ts';
+import { simulatedStore } from './base/runtime/simulated.ts';
+import { copyClusterOptions, createCluster } from './cluster/create-cluster.ts';
+import { memoryAdvice } from './cluster/data-dir-names.ts';
+import type { EmbeddedStore } from './cluster/embedded-store.ts';
+import type { ClusterOptions } from './cluster/public-options.ts';
+import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.ts';
+import { openShared } from './cluster/shared/shared-store.ts';
+import type { EtcdCredentials, EtcdOptions } from './etcd/options.ts';
+import { openEtcdStore } from './etcd/store.ts';
 
 export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 

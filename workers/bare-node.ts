@@ -4,6 +4,6 @@
  * the wake-up on and syncs a record.
  */
 import { workerData } from 'node:worker_threads';
-import { runBareNode } from '../benchmarks/harness/bare-node.js';
+import { runBareNode } from '../benchmarks/harness/bare-node.ts';
 
 runBareNode(workerData);

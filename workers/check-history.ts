@@ -4,6 +4,6 @@
  * result.
  */
 import { parentPort } from 'node:worker_threads';
-import { runCheckTask } from '../src/lab/check/check-task.js';
+import { runCheckTask } from '../src/lab/check/check-task.ts';
 
 parentPort?.on('message', (task) => parentPort?.postMessage(runCheckTask(task)));

@@ -3,6 +3,6 @@
  * `balsa get`, when no application has the directory open. Being a separate process, it can release
  * the directory to an application even while the command is suspended.
  */
-import { runHostProcess } from '../src/cli/host-process.js';
+import { runHostProcess } from '../src/cli/host-process.ts';
 
 await runHostProcess();

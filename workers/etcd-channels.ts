@@ -3,6 +3,6 @@
  * the application's thread runs with fake timers, which would stall grpc-js.
  */
 
-import { serveChannels } from '../src/etcd/transport/channel-server.js';
+import { serveChannels } from '../src/etcd/transport/channel-server.ts';
 
 await serveChannels();

@@ -3,7 +3,7 @@
  * script, so that V8 bytecode can be reused, and runs the node. The `balsa/worker` export does the
  * same job as a single file.
  */
-import { loadNode } from '../src/replica/node/node-script.js';
+import { loadNode } from '../src/replica/node/node-script.ts';
 
 loadNode((url) => import(url))
   .runNode()

@@ -4,7 +4,7 @@
  * messages up.
  */
 import { workerData } from 'node:worker_threads';
-import { RouterLoop } from '../src/network/live/router-loop.js';
-import { decodeMessage, frameName } from '../src/replica/wire.js';
+import { RouterLoop } from '../src/network/live/router-loop.ts';
+import { decodeMessage, frameName } from '../src/replica/wire.ts';
 
 new RouterLoop(workerData, { kindOf: frameName, contentOf: decodeMessage }).run();

@@ -3,4 +3,4 @@
  * cluster simulation for a range of seeds, and returns a report for each, stopping at the first
  * violation.
  */
-export { runSeeds as default } from '../src/lab/sim/simulation.js';
+export { runSeeds as default } from '../src/lab/sim/simulation.ts';

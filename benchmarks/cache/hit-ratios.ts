@@ -3,11 +3,11 @@
  * balsa's cache, and compares the hit ratio with that of an exact LRU cache with the same number of
  * entries, and with Redis if it is installed.
  */
-import { withReference } from '../harness/ratio-row.js';
-import { textBytes } from '../jobs/caches.js';
-import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, resetCaches } from './testbed.js';
-import { hitsOfLru, type Trace } from './traces.js';
+import { withReference } from '../harness/ratio-row.ts';
+import { textBytes } from '../jobs/caches.ts';
+import { type CacheRow, type Run, withRedisResult } from './run.ts';
+import { CacheTestbed, resetCaches } from './testbed.ts';
+import { hitsOfLru, type Trace } from './traces.ts';
 
 /**
  * The smallest cache size limit used. Below this, Redis's client buffers would take up all of its

@@ -6,10 +6,10 @@
  * nodes, and in a client process (`guest`) that reaches the host over a socket. Reads of tagged
  * entries have no Redis equivalent.
  */
-import { withReference } from '../harness/ratio-row.js';
-import type { HitLoad } from '../jobs/caches.js';
-import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, measureInterleaved, resetCaches } from './testbed.js';
+import { withReference } from '../harness/ratio-row.ts';
+import type { HitLoad } from '../jobs/caches.ts';
+import { type CacheRow, type Run, withRedisResult } from './run.ts';
+import { CacheTestbed, measureInterleaved, resetCaches } from './testbed.ts';
 
 export const hitKeys = 1_000;
 export const hitSliceMs = 100;

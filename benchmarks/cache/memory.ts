@@ -7,12 +7,12 @@
  * first. A ratio near 1 means that usage has stopped growing. Redis gets the same load if it is
  * installed.
  */
-import { count } from '../../src/base/format/figures.js';
-import { directoryBytes } from '../harness/disk.js';
-import { withReference } from '../harness/ratio-row.js';
-import type { Sizes } from '../jobs/caches.js';
-import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, resetCaches } from './testbed.js';
+import { count } from '../../src/base/format/figures.ts';
+import { directoryBytes } from '../harness/disk.ts';
+import { withReference } from '../harness/ratio-row.ts';
+import type { Sizes } from '../jobs/caches.ts';
+import { type CacheRow, type Run, withRedisResult } from './run.ts';
+import { CacheTestbed, resetCaches } from './testbed.ts';
 
 type Sample = Sizes & { readonly diskBytes: number };
 

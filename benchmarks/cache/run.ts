@@ -2,12 +2,12 @@
  * The command-line options and the types that all parts of `balsa bench cache` share. Each part is
  * a function that receives a `Run` and returns `CacheRow`s for the result table.
  */
-import { integer, oneOf, optional, text } from '../../src/base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.js';
-import type { Context } from '../harness/benchmark.js';
-import type { RatioRow } from '../harness/ratio-row.js';
-import * as settings from '../harness/settings.js';
-import { accessesMax } from './traces.js';
+import { integer, oneOf, optional, text } from '../../src/base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.ts';
+import type { Context } from '../harness/benchmark.ts';
+import type { RatioRow } from '../harness/ratio-row.ts';
+import * as settings from '../harness/settings.ts';
+import { accessesMax } from './traces.ts';
 
 export const parts = ['hit-ratio', 'hits', 'sets', 'memory', 'writes'] as const;
 

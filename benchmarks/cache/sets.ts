@@ -6,11 +6,11 @@
  * The in-memory cases use one process. On disk the store is shared, and the writers are the host
  * (the process that runs the nodes), a client process (`guest`), or four processes together.
  */
-import type { ParticipantProcess } from '../harness/participant-process.js';
-import { withReference } from '../harness/ratio-row.js';
-import type { SetLoad } from '../jobs/caches.js';
-import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, measureInterleaved, resetCaches } from './testbed.js';
+import type { ParticipantProcess } from '../harness/participant-process.ts';
+import { withReference } from '../harness/ratio-row.ts';
+import type { SetLoad } from '../jobs/caches.ts';
+import { type CacheRow, type Run, withRedisResult } from './run.ts';
+import { CacheTestbed, measureInterleaved, resetCaches } from './testbed.ts';
 
 export const processCount = 4;
 export const setSliceMs = 150;

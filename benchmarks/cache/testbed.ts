@@ -8,13 +8,13 @@
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { interleavedMedians } from '../harness/interleaving.js';
-import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.js';
-import { startRedis } from '../harness/redis-server.js';
-import type { CacheSide } from '../jobs/caches.js';
-import type { OpenInput } from '../jobs/participant.js';
-import type { Run } from './run.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { interleavedMedians } from '../harness/interleaving.ts';
+import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.ts';
+import { startRedis } from '../harness/redis-server.ts';
+import type { CacheSide } from '../jobs/caches.ts';
+import type { OpenInput } from '../jobs/participant.ts';
+import type { Run } from './run.ts';
 
 /**
  * Owns the processes and temporary directories of one measurement, and removes them when disposed.

@@ -5,9 +5,9 @@
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { counted } from '../../src/base/format/figures.js';
-import { describe, optionError } from '../../src/base/options/options.js';
-import { Prng } from '../../src/base/prng.js';
+import { counted } from '../../src/base/format/figures.ts';
+import { describe, optionError } from '../../src/base/options/options.ts';
+import { Prng } from '../../src/base/prng.ts';
 
 export interface Trace {
   readonly name: string;

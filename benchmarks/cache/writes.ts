@@ -5,9 +5,9 @@
  * The counting happens in a child process (`jobs/cache-writes.ts`). This file sets that process up
  * and turns its results into table rows.
  */
-import { withReference } from '../harness/ratio-row.js';
-import type { CacheRow, Run } from './run.js';
-import { CacheTestbed, resetCaches } from './testbed.js';
+import { withReference } from '../harness/ratio-row.ts';
+import type { CacheRow, Run } from './run.ts';
+import { CacheTestbed, resetCaches } from './testbed.ts';
 
 export async function writes(run: Run): Promise<CacheRow[]> {
   const { accesses = 10_000 } = run;

@@ -3,11 +3,11 @@
  * Rates and latency percentiles are combined by their median, counts by their sum, and peaks by
  * their maximum. `spread` keeps the range across the runs.
  */
-import { type Spread, spreadOf } from '../../src/base/format/spread.js';
-import type { Downtime } from '../../src/lab/load/downtime.js';
-import type { LatencyMicros } from '../../src/lab/load/latency.js';
-import { roundRate, sum } from '../../src/lab/load/windows.js';
-import { baselineOf, type RunResult } from './run.js';
+import { type Spread, spreadOf } from '../../src/base/format/spread.ts';
+import type { Downtime } from '../../src/lab/load/downtime.ts';
+import type { LatencyMicros } from '../../src/lab/load/latency.ts';
+import { roundRate, sum } from '../../src/lab/load/windows.ts';
+import { baselineOf, type RunResult } from './run.ts';
 
 type Range = Pick<Spread, 'min' | 'median' | 'max'>;
 

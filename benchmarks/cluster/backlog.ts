@@ -6,10 +6,10 @@
  * runs. It is used to size the request timeout, and to reject configurations whose queue would take
  * too long to drain.
  */
-import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
-import { warmupOf } from '../harness/settings.js';
-import { knownBytesOf, sendMs, worstRoundTripMs } from './latency-model.js';
-import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
+import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.ts';
+import { warmupOf } from '../harness/settings.ts';
+import { knownBytesOf, sendMs, worstRoundTripMs } from './latency-model.ts';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.ts';
 
 /** The approximate size of a write apart from its value: the key and the command header. */
 const overheadBytes = 20;

@@ -4,9 +4,9 @@
  * measure the same setup. Timeouts scale with the election timeout and the expected queue of
  * writes.
  */
-import type { ClusterOptions } from '../../src/cluster/public-options.js';
-import { backlogMs, isCongested } from './backlog.js';
-import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.js';
+import type { ClusterOptions } from '../../src/cluster/public-options.ts';
+import { backlogMs, isCongested } from './backlog.ts';
+import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.ts';
 
 export function clusterOptionsOf(point: Point): ClusterOptions {
   const { threads, entryBytesMax, inflightEntriesMax, inflightBytesMax } = point;

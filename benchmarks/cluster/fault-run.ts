@@ -7,15 +7,15 @@
  * and elections that happened.
  */
 
-import { Prng } from '../../src/base/prng.js';
-import { nextTurn } from '../../src/base/time/clock.js';
-import { type FaultTarget, type FaultUpdate, Nemesis } from '../../src/lab/faults/nemesis.js';
-import { faultSentence } from '../../src/lab/faults/sentence.js';
-import type { LoadReport } from '../../src/lab/load/load.js';
-import { summarizeTimeline, type TimelineStep } from '../../src/lab/load/timeline.js';
-import { faultPlanOf, type NamedFault } from './fault-steps.js';
-import type { Point } from './point.js';
-import type { Testbed } from './testbed.js';
+import { Prng } from '../../src/base/prng.ts';
+import { nextTurn } from '../../src/base/time/clock.ts';
+import { type FaultTarget, type FaultUpdate, Nemesis } from '../../src/lab/faults/nemesis.ts';
+import { faultSentence } from '../../src/lab/faults/sentence.ts';
+import type { LoadReport } from '../../src/lab/load/load.ts';
+import { summarizeTimeline, type TimelineStep } from '../../src/lab/load/timeline.ts';
+import { faultPlanOf, type NamedFault } from './fault-steps.ts';
+import type { Point } from './point.ts';
+import type { Testbed } from './testbed.ts';
 
 export interface TimelineEvent {
   /** The time since the start of the measurement. */

@@ -5,14 +5,14 @@
  * fault, or ends earlier ones (`heal`, `restart` or `resume`). A fault that no step ends lasts
  * until the end of the run.
  */
-import { isRaftError } from '../../src/base/errors.js';
-import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
-import { suggestion } from '../../src/base/options/similar-names.js';
-import { Prng } from '../../src/base/prng.js';
-import type { FaultSpec, PlannedFault } from '../../src/lab/faults/fault.js';
-import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
-import { resolve, roles } from '../../src/network/selector.js';
-import { delayMsMax, msOf, nodeIdsOf, type Point } from './point.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { describe, nameAdvice, optionError } from '../../src/base/options/options.ts';
+import { suggestion } from '../../src/base/options/similar-names.ts';
+import { Prng } from '../../src/base/prng.ts';
+import type { FaultSpec, PlannedFault } from '../../src/lab/faults/fault.ts';
+import { cutLinks, type PartitionShape } from '../../src/network/partition.ts';
+import { resolve, roles } from '../../src/network/selector.ts';
+import { delayMsMax, msOf, nodeIdsOf, type Point } from './point.ts';
 
 export interface NamedFault extends PlannedFault {
   /** The step that starts the fault, without its time, such as `isolate-leader`. */

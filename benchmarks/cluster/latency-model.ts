@@ -6,15 +6,15 @@
  * the measurements. The `slow…` functions give the worst case, which is used to check the election
  * timeout and to recommend a better one.
  */
-import { majorityOf } from '../../src/raft/quorum.js';
-import { delaysOf } from './links.js';
+import { majorityOf } from '../../src/raft/quorum.ts';
+import { delaysOf } from './links.ts';
 import {
   electionTimeoutMsMax,
   electionTimeoutOf,
   heartbeatOf,
   nodeIdsOf,
   type Point,
-} from './point.js';
+} from './point.ts';
 
 /**
  * Lower bounds on latency, in microseconds. Jitter, loss, queueing and CPU time only add to them.

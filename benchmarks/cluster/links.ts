@@ -4,9 +4,9 @@
  * emulated by injecting faults into the links between them.
  */
 
-import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
-import type { LinkOptions } from '../../src/network/rule.js';
-import { delayMsMax, nodeIdsOf, type Point } from './point.js';
+import { describe, nameAdvice, optionError } from '../../src/base/options/options.ts';
+import type { LinkOptions } from '../../src/network/rule.ts';
+import { delayMsMax, nodeIdsOf, type Point } from './point.ts';
 
 /**
  * The queue size of a link with limited bandwidth. It exceeds any in-flight window, so that the

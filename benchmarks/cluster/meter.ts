@@ -7,8 +7,8 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism, cpus } from 'node:os';
-import { sum } from '../../src/lab/load/windows.js';
-import type { Testbed } from './testbed.js';
+import { sum } from '../../src/lab/load/windows.ts';
+import type { Testbed } from './testbed.ts';
 
 /** Everything that the nodes sent each other, including heartbeats and lost messages. */
 export interface Traffic {

@@ -9,11 +9,11 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { invalidValue, optionError } from '../../src/base/options/options.js';
-import { importWorkload } from '../../src/lab/load/custom-workload.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { loadMachine } from '../../src/replica/node/machine-module.js';
-import type { Point } from './point.js';
+import { invalidValue, optionError } from '../../src/base/options/options.ts';
+import { importWorkload } from '../../src/lab/load/custom-workload.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { loadMachine } from '../../src/replica/node/machine-module.ts';
+import type { Point } from './point.ts';
 
 const kinds = {
   machine: { load: loadMachine, duty: 'export createStateMachine()' },

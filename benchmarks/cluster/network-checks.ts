@@ -7,18 +7,18 @@
  * it. A long queue, and a round trip just below the election timeout, are rejected only in virtual
  * time, because on real threads they often give useful results.
  */
-import { count, ms } from '../../src/base/format/figures.js';
-import { optionError } from '../../src/base/options/options.js';
-import { backlogMs, backlogMsMax, heartbeatShareOf, isCongested, writeCostMs } from './backlog.js';
-import { resendIntervalOf, tickOf } from './cluster-options.js';
+import { count, ms } from '../../src/base/format/figures.ts';
+import { optionError } from '../../src/base/options/options.ts';
+import { backlogMs, backlogMsMax, heartbeatShareOf, isCongested, writeCostMs } from './backlog.ts';
+import { resendIntervalOf, tickOf } from './cluster-options.ts';
 import {
   advisedTimeoutMs,
   roundTripLossOf,
   timeoutAdvice,
   worstCallMs,
   worstRoundTripMs,
-} from './latency-model.js';
-import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
+} from './latency-model.ts';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.ts';
 
 /** The largest fraction of a link that heartbeats may use. Elections and writes need the rest. */
 const heartbeatShareMax = 0.75;

@@ -4,10 +4,10 @@
  * anything that could make the numbers misleading, such as a busy machine or an understated
  * downtime.
  */
-import { faultPlanOf, type NamedFault } from './fault-steps.js';
-import { timeoutAdvice } from './latency-model.js';
-import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
-import type { RunResult } from './run.js';
+import { faultPlanOf, type NamedFault } from './fault-steps.ts';
+import { timeoutAdvice } from './latency-model.ts';
+import { electionTimeoutOf, hasNetwork, type Point } from './point.ts';
+import type { RunResult } from './run.ts';
 
 export type Bottleneck = 'cpu' | 'bandwidth' | 'outstanding';
 

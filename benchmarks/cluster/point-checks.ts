@@ -3,14 +3,14 @@
  * that a bad combination of flags does not fail midway. This file has the general checks, and calls
  * those for Raft parameters, the network, faults and virtual time.
  */
-import { isRaftError } from '../../src/base/errors.js';
-import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
-import { assertFits } from '../harness/settings.js';
-import { faultPlanOf } from './fault-steps.js';
-import { checkNetworks } from './network-checks.js';
-import { nodeIdsOf, type Point } from './point.js';
-import { checkRaftFlags } from './raft-checks.js';
-import { checkVirtualPoint } from './virtual/checks.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { describe, nameAdvice, optionError } from '../../src/base/options/options.ts';
+import { assertFits } from '../harness/settings.ts';
+import { faultPlanOf } from './fault-steps.ts';
+import { checkNetworks } from './network-checks.ts';
+import { nodeIdsOf, type Point } from './point.ts';
+import { checkRaftFlags } from './raft-checks.ts';
+import { checkVirtualPoint } from './virtual/checks.ts';
 
 /** Throws `RAFT_INVALID_OPTION` if any of the points cannot be measured. */
 export function checkPoints(points: readonly Point[]): void {

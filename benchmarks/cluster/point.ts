@@ -15,9 +15,9 @@ import {
   oneOf,
   optional,
   text,
-} from '../../src/base/options/options.js';
-import { type Setting, setting } from '../../src/base/options/setting.js';
-import * as settings from '../harness/settings.js';
+} from '../../src/base/options/options.ts';
+import { type Setting, setting } from '../../src/base/options/setting.ts';
+import * as settings from '../harness/settings.ts';
 
 type ReadMode = 'memory' | 'read-index' | 'lease' | 'stale';
 type Switch = 'on' | 'off';

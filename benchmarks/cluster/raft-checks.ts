@@ -4,9 +4,9 @@
  * election timeout. The errors name command-line flags rather than cluster options.
  */
 
-import { optionError } from '../../src/base/options/options.js';
-import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
-import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
+import { optionError } from '../../src/base/options/options.ts';
+import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.ts';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.ts';
 
 /** An upper bound for the bytes that the codec adds to a value. */
 const encodingBytes = 8;

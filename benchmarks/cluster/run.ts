@@ -11,29 +11,29 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import type { Store } from '../../src/api/store.js';
-import { isRaftError } from '../../src/base/errors.js';
-import { untilAborted } from '../../src/base/time/call-deadline.js';
-import { clientOnThisThread } from '../../src/lab/load/clients.js';
-import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
-import type { LoadSpec } from '../../src/lab/load/load-task.js';
-import { type LoadVerdict, verifyRun } from '../../src/lab/load/verdict.js';
-import { sum, Windows, type WindowsSummary } from '../../src/lab/load/windows.js';
-import { verifyLoad } from '../../src/lab/load/write-record.js';
-import { createBaseline } from '../harness/baseline.js';
-import type { Context } from '../harness/benchmark.js';
-import type { DiskFigures } from '../harness/disk.js';
-import { warmupOf } from '../harness/settings.js';
-import { requestTimeoutOf } from './cluster-options.js';
-import { measureUnderFaults, type Timeline } from './fault-run.js';
-import { faultPlanOf } from './fault-steps.js';
-import { type LatencyBounds, latencyBoundsOf } from './latency-model.js';
-import { linksOf } from './links.js';
-import { type CpuUse, Meter, type Traffic } from './meter.js';
-import type { Modules } from './modules.js';
-import { hasNetwork, type Point } from './point.js';
-import type { Testbed } from './testbed.js';
-import { withTimeLimit } from './workload-checks.js';
+import type { Store } from '../../src/api/store.ts';
+import { isRaftError } from '../../src/base/errors.ts';
+import { untilAborted } from '../../src/base/time/call-deadline.ts';
+import { clientOnThisThread } from '../../src/lab/load/clients.ts';
+import { type LoadReport, writeKeys } from '../../src/lab/load/load.ts';
+import type { LoadSpec } from '../../src/lab/load/load-task.ts';
+import { type LoadVerdict, verifyRun } from '../../src/lab/load/verdict.ts';
+import { sum, Windows, type WindowsSummary } from '../../src/lab/load/windows.ts';
+import { verifyLoad } from '../../src/lab/load/write-record.ts';
+import { createBaseline } from '../harness/baseline.ts';
+import type { Context } from '../harness/benchmark.ts';
+import type { DiskFigures } from '../harness/disk.ts';
+import { warmupOf } from '../harness/settings.ts';
+import { requestTimeoutOf } from './cluster-options.ts';
+import { measureUnderFaults, type Timeline } from './fault-run.ts';
+import { faultPlanOf } from './fault-steps.ts';
+import { type LatencyBounds, latencyBoundsOf } from './latency-model.ts';
+import { linksOf } from './links.ts';
+import { type CpuUse, Meter, type Traffic } from './meter.ts';
+import type { Modules } from './modules.ts';
+import { hasNetwork, type Point } from './point.ts';
+import type { Testbed } from './testbed.ts';
+import { withTimeLimit } from './workload-checks.ts';
 
 /** The measurements of one run. */
 export interface RunResult extends WindowsSummary {

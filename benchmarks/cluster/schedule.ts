@@ -7,11 +7,11 @@
  * meanwhile, so it goes idle. If too many clusters would be open at the same time, the points are
  * divided into groups that run one after the other.
  */
-import { sum } from '../../src/lab/load/windows.js';
-import { warmupOf } from '../harness/settings.js';
-import { hasNetwork, type Point } from './point.js';
-import { baselineShare, loadOf } from './run.js';
-import { testbedKey } from './testbed.js';
+import { sum } from '../../src/lab/load/windows.ts';
+import { warmupOf } from '../harness/settings.ts';
+import { hasNetwork, type Point } from './point.ts';
+import { baselineShare, loadOf } from './run.ts';
+import { testbedKey } from './testbed.ts';
 
 export interface PlannedRun {
   readonly point: Point;

@@ -12,25 +12,25 @@
  * The resulting `MeasuredPoint`s are printed and plotted by `src/cli/commands/bench/sweep/`.
  */
 
-import { Prng } from '../../src/base/prng.js';
-import { untilAborted } from '../../src/base/time/call-deadline.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { unsimulated } from '../../src/base/time/real-timers.js';
-import { sum } from '../../src/lab/load/windows.js';
-import type { Context, Result } from '../harness/benchmark.js';
-import { measureRing, measureRoundTrip } from '../mailbox.js';
-import { type AggregatedRuns, aggregateRuns } from './aggregated-runs.js';
-import { requestTimeoutOf } from './cluster-options.js';
-import { Modules } from './modules.js';
-import { type Bottleneck, bottleneckOf, notesOf } from './notes.js';
-import { type Point, type PointOptions, pointOf } from './point.js';
-import { checkPoints } from './point-checks.js';
-import { loadOf, type RunContext, type RunResult, runPoint } from './run.js';
-import { type PlannedRun, scheduleOf } from './schedule.js';
-import { type Testbed, testbedKey } from './testbed.js';
-import { openThreadedTestbed } from './threaded-testbed.js';
-import { openSimulatedTestbed } from './virtual/simulated-testbed.js';
-import { tryWorkload } from './workload-checks.js';
+import { Prng } from '../../src/base/prng.ts';
+import { untilAborted } from '../../src/base/time/call-deadline.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { unsimulated } from '../../src/base/time/real-timers.ts';
+import { sum } from '../../src/lab/load/windows.ts';
+import type { Context, Result } from '../harness/benchmark.ts';
+import { measureRing, measureRoundTrip } from '../mailbox.ts';
+import { type AggregatedRuns, aggregateRuns } from './aggregated-runs.ts';
+import { requestTimeoutOf } from './cluster-options.ts';
+import { Modules } from './modules.ts';
+import { type Bottleneck, bottleneckOf, notesOf } from './notes.ts';
+import { type Point, type PointOptions, pointOf } from './point.ts';
+import { checkPoints } from './point-checks.ts';
+import { loadOf, type RunContext, type RunResult, runPoint } from './run.ts';
+import { type PlannedRun, scheduleOf } from './schedule.ts';
+import { type Testbed, testbedKey } from './testbed.ts';
+import { openThreadedTestbed } from './threaded-testbed.ts';
+import { openSimulatedTestbed } from './virtual/simulated-testbed.ts';
+import { tryWorkload } from './workload-checks.ts';
 
 /** The aggregated results of a point, with its bottleneck, explanatory notes and any failure. */
 export interface Figures extends AggregatedRuns {
@@ -100,7 +100,7 @@ export class Sweep {
     // Load `user-code.ts` first, because a user's module may capture `Math.random` or `Date.now`
     // when it is imported.
     const hasSimulatedCode = first.virtualTime && first.workload !== undefined;
-    const userCode = hasSimulatedCode ? await import('./virtual/user-code.js') : undefined;
+    const userCode = hasSimulatedCode ? await import('./virtual/user-code.ts') : undefined;
     using modules = new Modules();
     const load = (): Promise<void> => untilAborted(modules.load(first), context.signal);
     await (userCode?.loadSeeded(context.seed, load) ?? load());

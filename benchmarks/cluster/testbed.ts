@@ -5,16 +5,16 @@
  * (`virtual/simulated-testbed.ts`). A `Point` is one benchmark configuration.
  */
 
-import type { Clock } from '../../src/base/time/clock.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import type { ClusterMethods, NodeReport } from '../../src/lab/faults/nemesis.js';
-import type { Clients } from '../../src/lab/load/clients.js';
-import type { LoadSize, LoadTarget } from '../../src/lab/load/load-options.js';
-import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
-import type { VerifiedCluster } from '../../src/lab/load/verdict.js';
-import type { Subject } from '../harness/subject.js';
-import { clusterOptionsOf } from './cluster-options.js';
-import type { Point } from './point.js';
+import type { Clock } from '../../src/base/time/clock.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import type { ClusterMethods, NodeReport } from '../../src/lab/faults/nemesis.ts';
+import type { Clients } from '../../src/lab/load/clients.ts';
+import type { LoadSize, LoadTarget } from '../../src/lab/load/load-options.ts';
+import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.ts';
+import type { VerifiedCluster } from '../../src/lab/load/verdict.ts';
+import type { Subject } from '../harness/subject.ts';
+import { clusterOptionsOf } from './cluster-options.ts';
+import type { Point } from './point.ts';
 
 /** The methods of `Cluster` that a run uses for faults, events, traffic and verification. */
 export interface TestedCluster

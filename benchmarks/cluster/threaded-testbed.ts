@@ -6,23 +6,23 @@
  * about ten seconds of load to reach full speed.
  */
 import { tmpdir } from 'node:os';
-import { Preloads } from '../../src/actor/supervisor/preloads.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { openClient } from '../../src/client/port.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
+import { Preloads } from '../../src/actor/supervisor/preloads.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { openClient } from '../../src/client/port.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
 import {
   clientOnThisThread,
   clientsOnPool,
   type LoadPool,
   openLoadPool,
-} from '../../src/lab/load/clients.js';
-import type { Context } from '../harness/benchmark.js';
-import { Subject } from '../harness/subject.js';
-import { clusterOptionsOf, resendIntervalOf } from './cluster-options.js';
-import { linksOf } from './links.js';
-import type { Modules } from './modules.js';
-import { hasNetwork, type Point } from './point.js';
-import type { RunLoad, Testbed } from './testbed.js';
+} from '../../src/lab/load/clients.ts';
+import type { Context } from '../harness/benchmark.ts';
+import { Subject } from '../harness/subject.ts';
+import { clusterOptionsOf, resendIntervalOf } from './cluster-options.ts';
+import { linksOf } from './links.ts';
+import type { Modules } from './modules.ts';
+import { hasNetwork, type Point } from './point.ts';
+import type { RunLoad, Testbed } from './testbed.ts';
 
 interface Threads {
   readonly cluster: Cluster;

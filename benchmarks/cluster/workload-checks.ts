@@ -4,14 +4,14 @@
  * `withTimeLimit` detects calls that never settle during it.
  */
 
-import { optionError } from '../../src/base/options/options.js';
-import { Prng } from '../../src/base/prng.js';
-import { type Clock, systemClock } from '../../src/base/time/clock.js';
-import type { Clients } from '../../src/lab/load/clients.js';
-import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.js';
-import type { LoadTarget } from '../../src/lab/load/load-options.js';
-import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
-import { thrownText } from '../../src/lab/load/thrown-text.js';
+import { optionError } from '../../src/base/options/options.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { type Clock, systemClock } from '../../src/base/time/clock.ts';
+import type { Clients } from '../../src/lab/load/clients.ts';
+import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.ts';
+import type { LoadTarget } from '../../src/lab/load/load-options.ts';
+import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.ts';
+import { thrownText } from '../../src/lab/load/thrown-text.ts';
 
 interface Trial extends LoadSpec {
   readonly store: LoadTarget;

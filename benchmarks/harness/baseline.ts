@@ -4,15 +4,15 @@
  * cluster with this baseline shows what consensus costs.
  */
 
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { createMemberTable } from '../../src/base/memory/member-table.js';
-import { builtFile } from '../../src/built-file.js';
-import type { Client } from '../../src/client/client.js';
-import { openClient } from '../../src/client/port.js';
-import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
-import { serialWindowOf } from '../../src/cluster/node-spec.js';
-import { resolveOptions } from '../../src/cluster/options.js';
-import type { ClusterOptions } from '../../src/cluster/public-options.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import { createMemberTable } from '../../src/base/memory/member-table.ts';
+import { builtFile } from '../../src/built-file.ts';
+import type { Client } from '../../src/client/client.ts';
+import { openClient } from '../../src/client/port.ts';
+import { bulkBytesOf } from '../../src/cluster/inflight-window.ts';
+import { serialWindowOf } from '../../src/cluster/node-spec.ts';
+import { resolveOptions } from '../../src/cluster/options.ts';
+import type { ClusterOptions } from '../../src/cluster/public-options.ts';
 
 export interface Baseline extends AsyncDisposable {
   readonly client: Client;

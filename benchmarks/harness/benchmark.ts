@@ -23,16 +23,16 @@
  * compare with (`baseline.ts`, `redis-server.ts`, `etcd/`).
  */
 
-import { fixed, micros } from '../../src/base/format/figures.js';
-import type { Plot } from '../../src/base/format/plot/plot.js';
-import { spreadOf } from '../../src/base/format/spread.js';
-import type { Table } from '../../src/base/format/table.js';
-import type { Setting } from '../../src/base/options/setting.js';
-import type { LatencyMicros } from '../../src/lab/load/latency.js';
-import type { LoadVerdict } from '../../src/lab/load/verdict.js';
-import type { DiskFigures } from './disk.js';
-import { type Drawing, type DrawnExample, plotOf } from './drawing.js';
-import { assertFits } from './settings.js';
+import { fixed, micros } from '../../src/base/format/figures.ts';
+import type { Plot } from '../../src/base/format/plot/plot.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import type { Table } from '../../src/base/format/table.ts';
+import type { Setting } from '../../src/base/options/setting.ts';
+import type { LatencyMicros } from '../../src/lab/load/latency.ts';
+import type { LoadVerdict } from '../../src/lab/load/verdict.ts';
+import type { DiskFigures } from './disk.ts';
+import { type Drawing, type DrawnExample, plotOf } from './drawing.ts';
+import { assertFits } from './settings.ts';
 
 /** The environment that the command passes to a benchmark run. */
 export interface Context {

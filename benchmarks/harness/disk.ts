@@ -14,15 +14,15 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { RaftError } from '../../src/base/errors.js';
-import { systemClock } from '../../src/base/time/clock.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from '../../src/lab/load/latency.js';
-import type { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+} from '../../src/lab/load/latency.ts';
+import type { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
 
 export interface DiskFigures {
   /** The file system type, such as `ext4`, or `tmpfs`, on which nothing is durable. */

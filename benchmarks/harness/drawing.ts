@@ -4,8 +4,8 @@
  * to the runs of the benchmark's examples (its predefined sets of flags), and produces a `Plot`
  * with the median and range of each number.
  */
-import type { Plot, PlotMark, PlotRow } from '../../src/base/format/plot/plot.js';
-import { spreadOf } from '../../src/base/format/spread.js';
+import type { Plot, PlotMark, PlotRow } from '../../src/base/format/plot/plot.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
 
 export interface Drawing<Row> extends Omit<Plot, 'rows'> {
   /**

@@ -3,8 +3,8 @@
  * their measurements. Each is measured in many short time slices, round-robin, so that a slow phase
  * of the machine affects all of them alike.
  */
-import { spreadOf } from '../../src/base/format/spread.js';
-import type { ParticipantProcess } from './participant-process.js';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import type { ParticipantProcess } from './participant-process.ts';
 
 export type Contestants = Readonly<Record<string, ParticipantProcess | undefined>>;
 export type Speeds<All> = {

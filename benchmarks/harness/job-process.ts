@@ -7,9 +7,9 @@
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { builtFile } from '../../src/built-file.js';
-import type { Jobs } from '../jobs/jobs.js';
-import { exitText, PeerFailure } from './peer-failure.js';
+import { builtFile } from '../../src/built-file.ts';
+import type { Jobs } from '../jobs/jobs.ts';
+import { exitText, PeerFailure } from './peer-failure.ts';
 
 export interface JobOptions {
   readonly signal: AbortSignal;

@@ -7,9 +7,9 @@
  */
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { builtFile } from '../../src/built-file.js';
-import { type BareNode, counter, incrementAndNotify } from './bare-node.js';
-import { PeerFailure } from './peer-failure.js';
+import { builtFile } from '../../src/built-file.ts';
+import { type BareNode, counter, incrementAndNotify } from './bare-node.ts';
+import { PeerFailure } from './peer-failure.ts';
 
 export class LatencyFloor implements AsyncDisposable {
   readonly #counters = new Int32Array(new SharedArrayBuffer(512));

@@ -4,14 +4,14 @@
  * core that the server uses, excluding its client.
  */
 import { join } from 'node:path';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { value } from '../jobs/keys.js';
-import { type LightLoad, measureCpuUnderLoad } from '../jobs/light-load.js';
-import { connectRedis } from '../jobs/targets.js';
-import { cpuSecondsOf } from './etcd/etcd-load.js';
-import { EtcdMembers, etcdVersion } from './etcd/etcd-members.js';
-import { isRedisInstalled, startRedis } from './redis-server.js';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { value } from '../jobs/keys.ts';
+import { type LightLoad, measureCpuUnderLoad } from '../jobs/light-load.ts';
+import { connectRedis } from '../jobs/targets.ts';
+import { cpuSecondsOf } from './etcd/etcd-load.ts';
+import { EtcdMembers, etcdVersion } from './etcd/etcd-members.ts';
+import { isRedisInstalled, startRedis } from './redis-server.ts';
 
 export interface Place {
   readonly size: number;

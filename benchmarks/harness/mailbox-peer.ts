@@ -3,7 +3,7 @@
  * between actors (threads). It counts "flood" frames, which measure throughput, and echoes "ping"
  * frames, which measure round-trip time.
  */
-import { type ActorContext, type Behavior, type Frame, runActor } from '../../src/actor/index.js';
+import { type ActorContext, type Behavior, type Frame, runActor } from '../../src/actor/index.ts';
 
 /** The kinds of frame (message) that the two threads exchange. */
 export const floodKind = 1;

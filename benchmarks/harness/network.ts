@@ -2,17 +2,17 @@
  * The emulated network of the benchmarks whose results depend on one, such as `failover`. They take
  * the network and timing flags of plain `balsa bench`, with one value each, and the same checks.
  */
-import { count } from '../../src/base/format/figures.js';
-import { optionError } from '../../src/base/options/options.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import type { ClusterOptions } from '../../src/cluster/public-options.js';
-import type { NodeId } from '../../src/raft/index.js';
-import { writeCostMs } from '../cluster/backlog.js';
-import { clusterOptionsOf } from '../cluster/cluster-options.js';
-import { delaysOf, linksOf } from '../cluster/links.js';
-import { checkNetworks } from '../cluster/network-checks.js';
-import { networkNames, type Point, pointOf, pointSettings } from '../cluster/point.js';
-import { checkRaftFlags } from '../cluster/raft-checks.js';
+import { count } from '../../src/base/format/figures.ts';
+import { optionError } from '../../src/base/options/options.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import type { ClusterOptions } from '../../src/cluster/public-options.ts';
+import type { NodeId } from '../../src/raft/index.ts';
+import { writeCostMs } from '../cluster/backlog.ts';
+import { clusterOptionsOf } from '../cluster/cluster-options.ts';
+import { delaysOf, linksOf } from '../cluster/links.ts';
+import { checkNetworks } from '../cluster/network-checks.ts';
+import { networkNames, type Point, pointOf, pointSettings } from '../cluster/point.ts';
+import { checkRaftFlags } from '../cluster/raft-checks.ts';
 
 type Name = (typeof networkNames)[number] | 'electionTimeoutMs' | 'heartbeatMs';
 const names: readonly Name[] = [...networkNames, 'electionTimeoutMs', 'heartbeatMs'];

@@ -6,9 +6,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { optional, optionError, text } from '../../src/base/options/options.js';
-import { type Setting, setting } from '../../src/base/options/setting.js';
-import { describeCommit } from '../../src/lab/measure/machine.js';
+import { optional, optionError, text } from '../../src/base/options/options.ts';
+import { type Setting, setting } from '../../src/base/options/setting.ts';
+import { describeCommit } from '../../src/lab/measure/machine.ts';
 
 export interface OtherBuild {
   /** The build's commit, or its version if it is not a Git clone. */

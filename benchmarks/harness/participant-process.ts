@@ -7,11 +7,11 @@
  * `ParticipantGroup` makes sure that all of them are killed in the end.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import type { CacheDriver } from '../jobs/caches.js';
-import type { Participant, ParticipantReply } from '../jobs/participant.js';
-import type { QueueDriver } from '../jobs/queues.js';
-import { jobArguments } from './job-process.js';
-import { exitText, PeerFailure } from './peer-failure.js';
+import type { CacheDriver } from '../jobs/caches.ts';
+import type { Participant, ParticipantReply } from '../jobs/participant.ts';
+import type { QueueDriver } from '../jobs/queues.ts';
+import { jobArguments } from './job-process.ts';
+import { exitText, PeerFailure } from './peer-failure.ts';
 
 export class ParticipantProcess {
   readonly #child: ChildProcess;

@@ -8,17 +8,17 @@
  * (`job-process.ts`).
  */
 
-import { count } from '../../src/base/format/figures.js';
-import { spreadOf } from '../../src/base/format/spread.js';
-import type { LatencyMicros } from '../../src/lab/load/latency.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import type { CallName } from '../jobs/calls.js';
-import { dataBytesOf } from '../jobs/keys.js';
-import type { Context } from './benchmark.js';
-import { directoryBytes } from './disk.js';
-import { runJob } from './job-process.js';
-import type { OtherBuild } from './other-build.js';
-import type { Figure } from './ratio-row.js';
+import { count } from '../../src/base/format/figures.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import type { LatencyMicros } from '../../src/lab/load/latency.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import type { CallName } from '../jobs/calls.ts';
+import { dataBytesOf } from '../jobs/keys.ts';
+import type { Context } from './benchmark.ts';
+import { directoryBytes } from './disk.ts';
+import { runJob } from './job-process.ts';
+import type { OtherBuild } from './other-build.ts';
+import type { Figure } from './ratio-row.ts';
 
 /** One row of the table, before its ratio is computed. */
 interface Ratio extends Figure {

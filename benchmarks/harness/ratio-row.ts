@@ -3,8 +3,8 @@
  * row has a measured value (its "figure"), a reference value from the same run, such as that of
  * another library, and their quotient.
  */
-import { count, fixed, mebibytes, micros, ms, ratioText } from '../../src/base/format/figures.js';
-import type { Column } from './benchmark.js';
+import { count, fixed, mebibytes, micros, ms, ratioText } from '../../src/base/format/figures.ts';
+import type { Column } from './benchmark.ts';
 
 export interface Figure {
   readonly what: string;

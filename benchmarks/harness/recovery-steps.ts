@@ -6,13 +6,13 @@
 import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { RaftError } from '../../src/base/errors.js';
-import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { recoverState } from '../../src/storage/recovery.js';
-import { DiskLog } from '../../src/storage/wal/disk-log.js';
-import { segmentPath } from '../../src/storage/wal/wal-segment.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system/file-system.ts';
+import { recoverState } from '../../src/storage/recovery.ts';
+import { DiskLog } from '../../src/storage/wal/disk-log.ts';
+import { segmentPath } from '../../src/storage/wal/wal-segment.ts';
 
 /**
  * The steps of recovery:

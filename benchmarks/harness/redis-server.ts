@@ -3,8 +3,8 @@
  * The server either syncs each write to disk before it responds, or persists nothing.
  */
 import { execFile, spawn } from 'node:child_process';
-import { loadInstalled } from './installed-package.js';
-import { PeerFailure } from './peer-failure.js';
+import { loadInstalled } from './installed-package.ts';
+import { PeerFailure } from './peer-failure.ts';
 
 /**
  * A wrapper script that kills Redis when its standard input closes. Redis therefore never outlives

@@ -4,7 +4,7 @@
  * the field.
  */
 import { tmpdir } from 'node:os';
-import { mebibytes } from '../../src/base/format/figures.js';
+import { mebibytes } from '../../src/base/format/figures.ts';
 import {
   decimal,
   integer,
@@ -12,9 +12,9 @@ import {
   oneOf,
   optional,
   optionError,
-} from '../../src/base/options/options.js';
-import { hasThousandsDot, type Setting, setting } from '../../src/base/options/setting.js';
-import { clusterSize } from '../../src/cluster/options.js';
+} from '../../src/base/options/options.ts';
+import { hasThousandsDot, type Setting, setting } from '../../src/base/options/setting.ts';
+import { clusterSize } from '../../src/cluster/options.ts';
 
 export const nodes: Setting<number> = setting('number of nodes', clusterSize);
 

@@ -7,14 +7,14 @@
  * responses are the same as with a real replica. Only Raft and its log are missing.
  */
 
-import { runActor } from '../../src/actor/actor.js';
-import type { ActorContext, Behavior } from '../../src/actor/behavior.js';
-import type { Frame } from '../../src/actor/mailbox/mailbox.js';
-import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.js';
-import type { StoreOptions } from '../../src/replica/boot.js';
-import { respondToRead } from '../../src/replica/read-response.js';
-import { originOf, Replies } from '../../src/replica/replies.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { runActor } from '../../src/actor/actor.ts';
+import type { ActorContext, Behavior } from '../../src/actor/behavior.ts';
+import type { Frame } from '../../src/actor/mailbox/mailbox.ts';
+import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.ts';
+import type { StoreOptions } from '../../src/replica/boot.ts';
+import { respondToRead } from '../../src/replica/read-response.ts';
+import { originOf, Replies } from '../../src/replica/replies.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
 
 /** The entry size limit, the same as a cluster's default. */
 const entryBytesMax = 2 ** 20;

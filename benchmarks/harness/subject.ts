@@ -7,15 +7,15 @@
  * disk fails.
  */
 
-import { RaftError } from '../../src/base/errors.js';
-import { optionError } from '../../src/base/options/options.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import { createCluster } from '../../src/cluster/create-cluster.js';
-import type { ClusterOptions } from '../../src/cluster/public-options.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import type { Context } from './benchmark.js';
-import { type DiskFigures, measureDisk } from './disk.js';
-import type { Durability } from './settings.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { optionError } from '../../src/base/options/options.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import { createCluster } from '../../src/cluster/create-cluster.ts';
+import type { ClusterOptions } from '../../src/cluster/public-options.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import type { Context } from './benchmark.ts';
+import { type DiskFigures, measureDisk } from './disk.ts';
+import type { Durability } from './settings.ts';
 
 const diskSeconds = 0.25;
 

@@ -3,8 +3,8 @@
  * and a hit add to the store's change history, compared with a plain `set`. The bytes are counted
  * by watching all keys of the store while the calls run.
  */
-import type { Store } from '../../src/api/store.js';
-import type { Cache } from '../../src/features/cache/index.js';
+import type { Store } from '../../src/api/store.ts';
+import type { Cache } from '../../src/features/cache/index.ts';
 
 /**
  * The bytes counted per change in addition to its key and value. This approximates etcd's overhead.

@@ -6,12 +6,12 @@
  * cache, plain keys in the same store, or Redis.
  */
 
-import type { Store } from '../../src/api/store.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import type { Cache, CacheStats, openCache } from '../../src/features/cache/index.js';
-import { type WrittenBytes, writtenBytes } from './cache-writes.js';
-import { rateOf } from './rate.js';
-import { RedisCache } from './redis-cache.js';
+import type { Store } from '../../src/api/store.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import type { Cache, CacheStats, openCache } from '../../src/features/cache/index.ts';
+import { type WrittenBytes, writtenBytes } from './cache-writes.ts';
+import { rateOf } from './rate.ts';
+import { RedisCache } from './redis-cache.ts';
 
 export type CacheSide = 'cache' | 'plain' | 'redis';
 

@@ -6,12 +6,12 @@
  * in machine speed affect them equally. The "keyed" kinds pass an idempotency key in the `once`
  * option.
  */
-import type { Store } from '../../src/api/store.js';
-import { spreadOf } from '../../src/base/format/spread.js';
-import { Prng } from '../../src/base/prng.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import type { Client } from '../../src/client/client.js';
-import { value } from './keys.js';
+import type { Store } from '../../src/api/store.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import type { Client } from '../../src/client/client.ts';
+import { value } from './keys.ts';
 
 /** The unit that is timed: one call, or several that belong together. */
 type Call = (store: Store, nextKey: () => string) => Promise<unknown>;

@@ -2,13 +2,13 @@
  * Measures throughput and failover time on a newly started cluster, before V8 has optimized its
  * code. `balsa bench ratios` runs each of these functions in a fresh child process.
  */
-import { spreadOf } from '../../src/base/format/spread.js';
-import { sleep, systemClock } from '../../src/base/time/clock.js';
-import { SteadyLoad } from '../../src/lab/load/steady-load.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { timeFailovers } from './failovers.js';
-import { type KeysInput, openCluster, type PublicEntry, value } from './keys.js';
-import { assertNoErrors } from './loads.js';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import { sleep, systemClock } from '../../src/base/time/clock.ts';
+import { SteadyLoad } from '../../src/lab/load/steady-load.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import { timeFailovers } from './failovers.ts';
+import { type KeysInput, openCluster, type PublicEntry, value } from './keys.ts';
+import { assertNoErrors } from './loads.ts';
 
 export interface SlicesInput extends KeysInput {
   readonly outstanding: number;

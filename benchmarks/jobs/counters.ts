@@ -6,9 +6,9 @@
  * interface for balsa, lmdb, SQLite and Redis.
  */
 import { join } from 'node:path';
-import type { Store } from '../../src/api/store.js';
-import { count } from '../../src/base/format/figures.js';
-import { loadInstalled } from '../harness/installed-package.js';
+import type { Store } from '../../src/api/store.ts';
+import { count } from '../../src/base/format/figures.ts';
+import { loadInstalled } from '../harness/installed-package.ts';
 
 /**
  * The operations that the workload needs from a store. Methods may be synchronous or return a

@@ -4,9 +4,9 @@
  * libraries publish. Ordinary `set` calls on the same cluster are the reference.
  */
 
-import { sleep, systemClock } from '../../src/base/time/clock.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { type KeysInput, openCluster, outstanding, type PublicEntry, value } from './keys.js';
+import { sleep, systemClock } from '../../src/base/time/clock.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import { type KeysInput, openCluster, outstanding, type PublicEntry, value } from './keys.ts';
 
 const stateMachine = new URL(
   `data:text/javascript,${encodeURIComponent(`export function createStateMachine() {

@@ -2,9 +2,9 @@
  * Times leader failovers by repeatedly killing the leader of a cluster that is under a fixed-rate
  * write load. The `failover`, `downtime` and `ratios` benchmarks share this code.
  */
-import type { Cluster } from '../../src/cluster/cluster.js';
-import { killLeader } from '../../src/lab/load/kill-leader.js';
-import type { SteadyLoad } from '../../src/lab/load/steady-load.js';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import { killLeader } from '../../src/lab/load/kill-leader.ts';
+import type { SteadyLoad } from '../../src/lab/load/steady-load.ts';
 
 /** A cluster and the fixed-rate write load that is running on it. */
 export interface Trial {

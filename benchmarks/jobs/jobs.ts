@@ -11,23 +11,23 @@
  * A job receives balsa's public entry module as its first argument and uses only that API, so it
  * can also measure another build of balsa.
  */
-import type { LatencyMicros } from '../../src/lab/load/latency.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { type CallName, type CallsInput, mapMachine, timeCalls } from './calls.js';
-import { failovers, firstSlices } from './cold-cluster.js';
-import { emptyMachine } from './empty-machine.js';
-import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
-import { lightLoad } from './light-load.js';
+import type { LatencyMicros } from '../../src/lab/load/latency.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import { type CallName, type CallsInput, mapMachine, timeCalls } from './calls.ts';
+import { failovers, firstSlices } from './cold-cluster.ts';
+import { emptyMachine } from './empty-machine.ts';
+import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.ts';
+import { lightLoad } from './light-load.ts';
 import {
   type LoadInput,
   latenciesAtRate,
   noStore,
   type RateInput,
   setsPerSecond,
-} from './loads.js';
-import { timeOpening } from './opening.js';
-import { participate } from './participant.js';
-import { peakResidentBytes } from './peak-memory.js';
+} from './loads.ts';
+import { timeOpening } from './opening.ts';
+import { participate } from './participant.ts';
+import { peakResidentBytes } from './peak-memory.ts';
 
 /**
  * Writes all keys `passes` times and closes the cluster. Returns the peak resident memory in bytes.

@@ -3,10 +3,10 @@
  * a cluster and fills it with the standard data set: the keys `key0`, `key1` and so on, with
  * 100-byte values.
  */
-import type { Store } from '../../src/api/store.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import type { createCluster } from '../../src/cluster/create-cluster.js';
-import type { openStore } from '../../src/open-store.js';
+import type { Store } from '../../src/api/store.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import type { createCluster } from '../../src/cluster/create-cluster.ts';
+import type { openStore } from '../../src/open-store.ts';
 
 /**
  * The public entry module of the balsa build under measurement. A job uses nothing else from that

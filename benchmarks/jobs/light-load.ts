@@ -4,10 +4,10 @@
  * balsa in a child process.
  */
 
-import { systemClock } from '../../src/base/time/clock.js';
-import { pause, stopwatch } from '../../src/lab/measure/stopwatch.js';
-import type { SyncPolicy } from '../../src/storage/file-storage-options.js';
-import { longTimeouts, type PublicEntry, value } from './keys.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { pause, stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import type { SyncPolicy } from '../../src/storage/file-storage-options.ts';
+import { longTimeouts, type PublicEntry, value } from './keys.ts';
 
 export interface LightLoad {
   /** Writes per second. */

@@ -3,17 +3,17 @@
  * `setsPerSecond` measures throughput with a fixed number of calls in flight. `latenciesAtRate`
  * measures latency at a fixed rate of calls.
  */
-import type { SetResult } from '../../src/api/store.js';
-import { Prng } from '../../src/base/prng.js';
+import type { SetResult } from '../../src/api/store.ts';
+import { Prng } from '../../src/base/prng.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from '../../src/lab/load/latency.js';
-import { type LoadReport, runLoad } from '../../src/lab/load/load.js';
-import type { LoadOptions, LoadTarget } from '../../src/lab/load/load-options.js';
-import type { KeysInput } from './keys.js';
+} from '../../src/lab/load/latency.ts';
+import { type LoadReport, runLoad } from '../../src/lab/load/load.ts';
+import type { LoadOptions, LoadTarget } from '../../src/lab/load/load-options.ts';
+import type { KeysInput } from './keys.ts';
 
 export interface LoadInput extends KeysInput {
   /** The measured time, excluding the warm-up. */

@@ -2,8 +2,8 @@
  * Times the opening of a store. All benchmarks that report an opening time use this function, so
  * that they measure it in the same way.
  */
-import type { Store } from '../../src/api/store.js';
-import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.js';
+import type { Store } from '../../src/api/store.ts';
+import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.ts';
 
 /**
  * Opens a store and measures the time until its first call succeeds, by default a linearizable

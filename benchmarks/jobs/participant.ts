@@ -11,17 +11,17 @@
  * With `shared: true`, several participants use one store. One of them is the host, which runs the
  * nodes, and the others are its clients.
  */
-import type { Store } from '../../src/api/store.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import type { SharedStore } from '../../src/open-store.js';
-import { type CacheDriver, cacheDriverOf } from './caches.js';
-import { Counters, countersIn, countersInBalsa, type OtherStore } from './counters.js';
-import { assertCount, fill, longTimeouts, outstanding, type PublicEntry, value } from './keys.js';
-import { timeOpening } from './opening.js';
-import { driverOf, type QueueDriver, type QueueName } from './queues.js';
-import { rateOf } from './rate.js';
-import { type SafeCalls, safeCallsOf } from './safe-calls.js';
+import type { Store } from '../../src/api/store.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import type { SharedStore } from '../../src/open-store.ts';
+import { type CacheDriver, cacheDriverOf } from './caches.ts';
+import { Counters, countersIn, countersInBalsa, type OtherStore } from './counters.ts';
+import { assertCount, fill, longTimeouts, outstanding, type PublicEntry, value } from './keys.ts';
+import { timeOpening } from './opening.ts';
+import { driverOf, type QueueDriver, type QueueName } from './queues.ts';
+import { rateOf } from './rate.ts';
+import { type SafeCalls, safeCallsOf } from './safe-calls.ts';
 import {
   type CallTarget,
   connectEcho,
@@ -30,7 +30,7 @@ import {
   type ServerCalls,
   serveEcho,
   serverCallsOf,
-} from './targets.js';
+} from './targets.ts';
 
 export interface ParticipantReply {
   readonly result?: unknown;

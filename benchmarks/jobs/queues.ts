@@ -6,13 +6,13 @@
  * interface, which has one implementation for balsa's queue and one for BullMQ. Both therefore get
  * the same workload.
  */
-import type { Store } from '../../src/api/store.js';
-import { spreadOf } from '../../src/base/format/spread.js';
-import { sleep, systemClock } from '../../src/base/time/clock.js';
-import { timeToAdopt } from '../../src/base/time/thread-time.js';
-import type { openQueue, WorkLimits } from '../../src/features/queue/index.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { loadInstalled } from '../harness/installed-package.js';
+import type { Store } from '../../src/api/store.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import { sleep, systemClock } from '../../src/base/time/clock.ts';
+import { timeToAdopt } from '../../src/base/time/thread-time.ts';
+import type { openQueue, WorkLimits } from '../../src/features/queue/index.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import { loadInstalled } from '../harness/installed-package.ts';
 
 export interface QueueName {
   readonly name: string;

@@ -3,8 +3,8 @@
  * short time slice.
  */
 
-import { systemClock } from '../../src/base/time/clock.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
 
 /**
  * Keeps `loops` calls in flight for `sliceMs`, and returns the calls per second. The keys `'0'` to

@@ -3,7 +3,7 @@
  * workloads on Redis as on balsa's cache. It connects over a Unix socket, and requires the ioredis
  * package to be installed.
  */
-import { loadInstalled } from '../harness/installed-package.js';
+import { loadInstalled } from '../harness/installed-package.ts';
 
 interface Redis {
   connect(): Promise<void>;

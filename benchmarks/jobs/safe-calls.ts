@@ -5,7 +5,7 @@
  * balsa makes a write idempotent with the `once` option, which records the result under an
  * idempotency key. The Redis version does the same in a Lua script.
  */
-import type { Store } from '../../src/api/store.js';
+import type { Store } from '../../src/api/store.ts';
 
 export type SafeKind = 'expire' | 'keepTtl' | 'incrementOnce' | 'setOnce';
 

@@ -8,9 +8,9 @@
  */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import type { Store } from '../../src/api/store.js';
-import { loadInstalled } from '../harness/installed-package.js';
-import { type SafeCalls, type ScriptingRedis, safeCallsOfRedis } from './safe-calls.js';
+import type { Store } from '../../src/api/store.ts';
+import { loadInstalled } from '../harness/installed-package.ts';
+import { type SafeCalls, type ScriptingRedis, safeCallsOfRedis } from './safe-calls.ts';
 
 /** The calls that a balsa store, Redis and the echo client have in common. */
 export interface CallTarget {

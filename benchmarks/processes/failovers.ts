@@ -7,13 +7,13 @@
  * output calls a "takeover".
  */
 import { join } from 'node:path';
-import { count } from '../../src/base/format/figures.js';
-import { spreadOf } from '../../src/base/format/spread.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.js';
-import { withReference } from '../harness/ratio-row.js';
-import { type ProcessRow, type Run, smallKeys, startWithStore } from './run.js';
+import { count } from '../../src/base/format/figures.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { stopwatch } from '../../src/lab/measure/stopwatch.ts';
+import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.ts';
+import { withReference } from '../harness/ratio-row.ts';
+import { type ProcessRow, type Run, smallKeys, startWithStore } from './run.ts';
 
 /**
  * Measures host failovers and opening times for a small and a large store, and then a failover with

@@ -6,9 +6,9 @@
  * Opening and measuring are separate steps, so that the other parts can run in the meantime.
  */
 import { join } from 'node:path';
-import { systemClock } from '../../src/base/time/clock.js';
-import type { ParticipantGroup, ParticipantProcess } from '../harness/participant-process.js';
-import { type Run, startWithStore, sumOf } from './run.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import type { ParticipantGroup, ParticipantProcess } from '../harness/participant-process.ts';
+import { type Run, startWithStore, sumOf } from './run.ts';
 
 export const idleJoiners = 2;
 

@@ -7,11 +7,11 @@
  * alternate in short time slices, so that changes in machine speed affect them equally.
  */
 import { join } from 'node:path';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { type Contestants, interleavedMedians, type Speeds } from '../harness/interleaving.js';
-import { ParticipantGroup } from '../harness/participant-process.js';
-import { isRedisInstalled, startRedis } from '../harness/redis-server.js';
-import { type ProcessRow, type Run, rowsOf, sliceMs, startWithStore } from './run.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { type Contestants, interleavedMedians, type Speeds } from '../harness/interleaving.ts';
+import { ParticipantGroup } from '../harness/participant-process.ts';
+import { isRedisInstalled, startRedis } from '../harness/redis-server.ts';
+import { type ProcessRow, type Run, rowsOf, sliceMs, startWithStore } from './run.ts';
 
 /**
  * Measures plain sets and gets. `alone` compares a host without joiners with an unshared store.

@@ -1,10 +1,10 @@
-import { decimal, integer, oneOf, optional } from '../../src/base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.js';
-import type { Context } from '../harness/benchmark.js';
-import type { ParticipantGroup, ParticipantProcess } from '../harness/participant-process.js';
-import { type RatioRow, withReference } from '../harness/ratio-row.js';
-import * as settings from '../harness/settings.js';
-import type { OpenInput, ServerLoad } from '../jobs/participant.js';
+import { decimal, integer, oneOf, optional } from '../../src/base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.ts';
+import type { Context } from '../harness/benchmark.ts';
+import type { ParticipantGroup, ParticipantProcess } from '../harness/participant-process.ts';
+import { type RatioRow, withReference } from '../harness/ratio-row.ts';
+import * as settings from '../harness/settings.ts';
+import type { OpenInput, ServerLoad } from '../jobs/participant.ts';
 
 export interface ProcessRow extends RatioRow {
   /** The workload. Present only in the rows that compare web server calls with Redis. */

@@ -7,17 +7,17 @@
  * alternate in short time slices, so that changes in machine speed affect them equally.
  */
 import { join } from 'node:path';
-import { count } from '../../src/base/format/figures.js';
-import { spreadOf } from '../../src/base/format/spread.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { interleavedMedians } from '../harness/interleaving.js';
-import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.js';
-import { withReference } from '../harness/ratio-row.js';
-import { isRedisInstalled, startRedis } from '../harness/redis-server.js';
-import { counterLoad } from '../jobs/counters.js';
-import { type SafeLoad, serverKeys } from '../jobs/participant.js';
-import type { SafeKind } from '../jobs/safe-calls.js';
-import { type ProcessRow, type Run, rowsOf, sliceMs, startWithStore, sumOf } from './run.js';
+import { count } from '../../src/base/format/figures.ts';
+import { spreadOf } from '../../src/base/format/spread.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { interleavedMedians } from '../harness/interleaving.ts';
+import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.ts';
+import { withReference } from '../harness/ratio-row.ts';
+import { isRedisInstalled, startRedis } from '../harness/redis-server.ts';
+import { counterLoad } from '../jobs/counters.ts';
+import { type SafeLoad, serverKeys } from '../jobs/participant.ts';
+import type { SafeKind } from '../jobs/safe-calls.ts';
+import { type ProcessRow, type Run, rowsOf, sliceMs, startWithStore, sumOf } from './run.ts';
 
 const serverLoads = [1, 16, 64, 1_024];
 /**

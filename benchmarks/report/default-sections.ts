@@ -8,32 +8,32 @@
  * Each measurement is published in only one section. A section that needs the same measurement as a
  * reference shows only the ratio.
  */
-import { mebibytes, ms, ratioText } from '../../src/base/format/figures.js';
-import { backup } from '../backup.js';
-import { cache } from '../cache.js';
-import { catchUp } from '../catch-up.js';
-import { compare, type StoreResult, type Times } from '../compare.js';
-import { downtime } from '../downtime.js';
-import { etcd } from '../etcd.js';
-import { failover } from '../failover.js';
-import { growth } from '../growth.js';
-import { benchmark, type Column, type Result } from '../harness/benchmark.js';
-import { inUnit, ratioRowsOf } from '../harness/ratio-row.js';
-import { idle } from '../idle.js';
-import { outgrow } from '../outgrow.js';
-import { processes } from '../processes.js';
-import { queue } from '../queue.js';
-import { type PartRow, ratios } from '../ratios.js';
-import { replace } from '../replace.js';
-import { simulate } from '../simulate.js';
-import { single } from '../single.js';
-import { start } from '../start.js';
-import { throughput } from '../throughput.js';
-import { transactions } from '../transactions.js';
-import { verbs } from '../verbs.js';
-import { excerptOf, type Section, withFixedSize } from './section.js';
-import { slowDisk } from './slow-disk-section.js';
-import { sweep } from './sweep-section.js';
+import { mebibytes, ms, ratioText } from '../../src/base/format/figures.ts';
+import { backup } from '../backup.ts';
+import { cache } from '../cache.ts';
+import { catchUp } from '../catch-up.ts';
+import { compare, type StoreResult, type Times } from '../compare.ts';
+import { downtime } from '../downtime.ts';
+import { etcd } from '../etcd.ts';
+import { failover } from '../failover.ts';
+import { growth } from '../growth.ts';
+import { benchmark, type Column, type Result } from '../harness/benchmark.ts';
+import { inUnit, ratioRowsOf } from '../harness/ratio-row.ts';
+import { idle } from '../idle.ts';
+import { outgrow } from '../outgrow.ts';
+import { processes } from '../processes.ts';
+import { queue } from '../queue.ts';
+import { type PartRow, ratios } from '../ratios.ts';
+import { replace } from '../replace.ts';
+import { simulate } from '../simulate.ts';
+import { single } from '../single.ts';
+import { start } from '../start.ts';
+import { throughput } from '../throughput.ts';
+import { transactions } from '../transactions.ts';
+import { verbs } from '../verbs.ts';
+import { excerptOf, type Section, withFixedSize } from './section.ts';
+import { slowDisk } from './slow-disk-section.ts';
+import { sweep } from './sweep-section.ts';
 
 const loads = {
   '1,024 sets': '',

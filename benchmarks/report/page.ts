@@ -8,17 +8,17 @@
  * Each section states the commit and the machine that it was measured on, so it can be updated
  * independently of the others.
  */
-import { counted } from '../../src/base/format/figures.js';
-import { growthPlotFile } from '../../src/base/format/plot/growth-plot.js';
-import { drawLinePlot } from '../../src/base/format/plot/line-plot.js';
-import { type Plot, plotFile, plotWidth } from '../../src/base/format/plot/plot.js';
-import { markdownLines, type Table, withoutEmpty } from '../../src/base/format/table.js';
-import { describeMachine } from '../../src/lab/measure/machine.js';
-import { benchmarks, commandOf } from '../catalogue.js';
-import type { Benchmark } from '../harness/benchmark.js';
-import type { MeasuredExample } from './runs.js';
-import type { Section } from './section.js';
-import { otherBenchmarks, sections } from './sections.js';
+import { counted } from '../../src/base/format/figures.ts';
+import { growthPlotFile } from '../../src/base/format/plot/growth-plot.ts';
+import { drawLinePlot } from '../../src/base/format/plot/line-plot.ts';
+import { type Plot, plotFile, plotWidth } from '../../src/base/format/plot/plot.ts';
+import { markdownLines, type Table, withoutEmpty } from '../../src/base/format/table.ts';
+import { describeMachine } from '../../src/lab/measure/machine.ts';
+import { benchmarks, commandOf } from '../catalogue.ts';
+import type { Benchmark } from '../harness/benchmark.ts';
+import type { MeasuredExample } from './runs.ts';
+import type { Section } from './section.ts';
+import { otherBenchmarks, sections } from './sections.ts';
 
 /** The directory for the plots, relative to the page. */
 export const plotDirectory = 'plots';

@@ -6,8 +6,8 @@
  * Every figure is copied from a table cell of that page. Ratios are copied too, not recomputed,
  * because a median of ratios differs from the ratio of two medians.
  */
-import { markdownLines } from '../../src/base/format/table.js';
-import { defaultSections } from './default-sections.js';
+import { markdownLines } from '../../src/base/format/table.ts';
+import { defaultSections } from './default-sections.ts';
 
 /**
  * Returns the text of a table cell on the page, without the range in parentheses. `row` identifies

@@ -5,10 +5,10 @@
  * example is run one or more times as `balsa bench … --json`, each time in a fresh process. The
  * page prints that same command next to the figures, so that readers can reproduce them.
  */
-import { runBalsa } from '../../src/lab/measure/balsa-process.js';
-import { commandOf } from '../catalogue.js';
-import type { Benchmark, Result } from '../harness/benchmark.js';
-import type { Section } from './section.js';
+import { runBalsa } from '../../src/lab/measure/balsa-process.ts';
+import { commandOf } from '../catalogue.ts';
+import type { Benchmark, Result } from '../harness/benchmark.ts';
+import type { Section } from './section.ts';
 
 /** The options of `balsa bench report`. */
 export interface ReportOptions {

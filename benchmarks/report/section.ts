@@ -6,9 +6,9 @@
  * heading, its `method` is the introduction, and its `examples` (labelled sets of command-line
  * flags) are run to fill the table.
  */
-import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
-import { nameAdvice } from '../../src/base/options/options.js';
-import type { Benchmark, Result } from '../harness/benchmark.js';
+import type { LinePlot } from '../../src/base/format/plot/line-plot.ts';
+import { nameAdvice } from '../../src/base/options/options.ts';
+import type { Benchmark, Result } from '../harness/benchmark.ts';
 
 export interface Section extends Benchmark {
   /**

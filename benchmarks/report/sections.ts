@@ -6,17 +6,17 @@
  * (`memory` and `durable`). The optional sections show their full tables.
  */
 
-import { mebibytes } from '../../src/base/format/figures.js';
-import { benchmarks } from '../catalogue.js';
-import { changes } from '../changes.js';
-import { type Benchmark, benchmark, type Result } from '../harness/benchmark.js';
-import { pauses } from '../pauses.js';
-import { recovery } from '../recovery.js';
-import { simulation } from '../simulation.js';
-import { snapshot } from '../snapshot.js';
-import { type RunResult, throughput } from '../throughput.js';
-import { defaultSections } from './default-sections.js';
-import { type Section, withFixedSize } from './section.js';
+import { mebibytes } from '../../src/base/format/figures.ts';
+import { benchmarks } from '../catalogue.ts';
+import { changes } from '../changes.ts';
+import { type Benchmark, benchmark, type Result } from '../harness/benchmark.ts';
+import { pauses } from '../pauses.ts';
+import { recovery } from '../recovery.ts';
+import { simulation } from '../simulation.ts';
+import { snapshot } from '../snapshot.ts';
+import { type RunResult, throughput } from '../throughput.ts';
+import { defaultSections } from './default-sections.ts';
+import { type Section, withFixedSize } from './section.ts';
 
 const durable: Section = {
   ...throughput,

@@ -2,11 +2,11 @@
  * The section of docs/benchmarks.md that shows the latency of writes on a slow disk, next to its
  * theoretical minimum. It runs the throughput benchmark as a parameter sweep in virtual time.
  */
-import { micros, ratioText } from '../../src/base/format/figures.js';
-import type { Figures } from '../cluster/sweep.js';
-import { benchmark, type Result } from '../harness/benchmark.js';
-import { throughput } from '../throughput.js';
-import { type Section, withFixedSize } from './section.js';
+import { micros, ratioText } from '../../src/base/format/figures.ts';
+import type { Figures } from '../cluster/sweep.ts';
+import { benchmark, type Result } from '../harness/benchmark.ts';
+import { throughput } from '../throughput.ts';
+import { type Section, withFixedSize } from './section.ts';
 
 /** One element of `points` in the JSON output of the sweep. */
 type SweptPoint = Figures & { readonly config: Record<'syncMs' | 'delayMs' | 'rate', number> };

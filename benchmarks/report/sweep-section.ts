@@ -6,12 +6,12 @@
  * calls in flight. Each combination, called a point, becomes a table row. The plot shows throughput
  * against delay, with one line for each number of calls in flight.
  */
-import { count, micros } from '../../src/base/format/figures.js';
-import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
-import type { Figures } from '../cluster/sweep.js';
-import { benchmark, type Result } from '../harness/benchmark.js';
-import { throughput } from '../throughput.js';
-import type { Section } from './section.js';
+import { count, micros } from '../../src/base/format/figures.ts';
+import type { LinePlot } from '../../src/base/format/plot/line-plot.ts';
+import type { Figures } from '../cluster/sweep.ts';
+import { benchmark, type Result } from '../harness/benchmark.ts';
+import { throughput } from '../throughput.ts';
+import type { Section } from './section.ts';
 
 /** One element of `points` in the JSON output of a parameter sweep. */
 type SweptPoint = Figures & {

@@ -8,13 +8,13 @@
  */
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
-import { commandsOutline, indexOutline } from './outline.js';
-import { apiPage } from './pages/api-page.js';
-import { commandPage } from './pages/command-page.js';
-import { indexPage } from './pages/index-page.js';
-import { layOut } from './pages/layout.js';
-import { Links } from './pages/links.js';
-import { readLibrary } from './types/library.js';
+import { commandsOutline, indexOutline } from './outline.ts';
+import { apiPage } from './pages/api-page.ts';
+import { commandPage } from './pages/command-page.ts';
+import { indexPage } from './pages/index-page.ts';
+import { layOut } from './pages/layout.ts';
+import { Links } from './pages/links.ts';
+import { readLibrary } from './types/library.ts';
 
 export interface Reference {
   /** The text of each page, by its path from the root of the project. */

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { makeReference } from './reference.js';
+import { makeReference } from './reference.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const { pages, problems } = await makeReference(root);

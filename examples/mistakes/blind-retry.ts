@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
-import { retry } from './retry.js';
+import { retry } from './retry.ts';
 
 export async function wrong(store: Store, payment: { id: string; amount: number }): Promise<void> {
   await retry(() => store.increment('balance', payment.amount));

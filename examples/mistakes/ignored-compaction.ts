@@ -3,10 +3,10 @@
  * cache goes on with the oldest change that is left, and so it misses the others for ever.
  */
 import type { RaftError, Store } from 'balsa';
-import { type Flags, load, range } from './flag-cache.js';
-import { retry } from './retry.js';
+import { type Flags, load, range } from './flag-cache.ts';
+import { retry } from './retry.ts';
 
-export { check } from './flag-cache.js';
+export { check } from './flag-cache.ts';
 
 export async function wrong(store: Store, flags: Flags, signal: AbortSignal): Promise<void> {
   let since = await retry(() => load(store, flags));

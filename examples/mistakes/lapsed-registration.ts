@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lease, Store } from 'balsa';
 import type { Sim } from 'balsa/test';
-import { retry } from './retry.js';
+import { retry } from './retry.ts';
 
 async function register(store: Store): Promise<Lease> {
   const lease = await store.lease({ ttlMs: 3000 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
-import { isPassing } from './retry.js';
+import { isPassing } from './retry.ts';
 
 export async function wrong(store: Store, order: string): Promise<void> {
   await store.increment('stock', -1);

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
-import { retry } from './retry.js';
+import { retry } from './retry.ts';
 
 const ttlMs = 3000;
 

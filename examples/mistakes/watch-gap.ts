@@ -1,9 +1,9 @@
 /** A cache reads all flags, and then watches them. It misses a flag that is set in between. */
 import type { Store } from 'balsa';
-import { type Flags, load, range } from './flag-cache.js';
-import { retry } from './retry.js';
+import { type Flags, load, range } from './flag-cache.ts';
+import { retry } from './retry.ts';
 
-export { check } from './flag-cache.js';
+export { check } from './flag-cache.ts';
 
 export async function wrong(store: Store, flags: Flags, signal: AbortSignal): Promise<void> {
   await retry(async () => {

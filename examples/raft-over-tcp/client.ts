@@ -1,7 +1,7 @@
 /** A client: one request to one node, over a connection of its own. */
 import { connect } from 'node:net';
-import { encode, receive } from './json.js';
-import type { Reply } from './replica.js';
+import { encode, receive } from './json.ts';
+import type { Reply } from './replica.ts';
 
 export type Request =
   | { readonly op: 'get'; readonly key: string }

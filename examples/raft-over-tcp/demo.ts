@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { call, type Request } from './client.js';
-import { type NodeProcess, threeNodes } from './processes.js';
+import { call, type Request } from './client.ts';
+import { type NodeProcess, threeNodes } from './processes.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'raft-over-tcp-'));
 const nodes = await threeNodes(directory, (line) => console.log(`  ${line}`));

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import type { Entry, HardState } from 'balsa/raft';
-import { decode, encode } from './json.js';
+import { decode, encode } from './json.ts';
 
 /** The state after all entries up to `index`, whose term is `term`. */
 export interface Snapshot {

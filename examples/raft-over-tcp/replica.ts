@@ -7,7 +7,7 @@ import {
   type Ready,
   type SnapshotPart,
 } from 'balsa/raft';
-import type { LogFile } from './log-file.js';
+import type { LogFile } from './log-file.ts';
 
 /** `rejected`: it had no effect, so try again. `unknown`: the write may still be committed. */
 export type Reply =

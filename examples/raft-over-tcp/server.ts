@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Message } from 'balsa/raft';
-import { encode, receive } from './json.js';
-import { LogFile } from './log-file.js';
-import { Replica, type Reply } from './replica.js';
+import { encode, receive } from './json.ts';
+import { LogFile } from './log-file.ts';
+import { Replica, type Reply } from './replica.ts';
 
 const host = '127.0.0.1';
 const tickMs = 10;

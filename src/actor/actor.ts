@@ -17,14 +17,14 @@
  */
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { type ErrorRecord, packError, tryOrUndefined } from '../base/errors.js';
-import { afterInput, mainProcess } from '../base/time/clock.js';
-import type { ActorContext, StartActor } from './behavior.js';
-import { exposeControl } from './control.js';
-import { Loop } from './loop.js';
-import { packThrown } from './messages/thrown.js';
-import { type ActorRecord, RunningActor } from './running-actor.js';
-import { Space } from './space.js';
+import { type ErrorRecord, packError, tryOrUndefined } from '../base/errors.ts';
+import { afterInput, mainProcess } from '../base/time/clock.ts';
+import type { ActorContext, StartActor } from './behavior.ts';
+import { exposeControl } from './control.ts';
+import { Loop } from './loop.ts';
+import { packThrown } from './messages/thrown.ts';
+import { type ActorRecord, RunningActor } from './running-actor.ts';
+import { Space } from './space.ts';
 
 /** The `workerData` of a thread that runs a single actor. A host thread has no `workerData`. */
 export type WorkerRecord = ActorRecord & { readonly control: MessagePort };

@@ -8,13 +8,13 @@
  * iteration of the actor's loop: read the mailbox, do the work, and send.
  */
 
-import type { ControlMethods } from './control.js';
-import type { DownListener, DownNotice } from './down-notice.js';
-import type { LinkWriter } from './mailbox/link-writer.js';
-import type { Mailbox } from './mailbox/mailbox.js';
-import type { ActorRef } from './messages/message.js';
-import type { Messenger } from './messages/messenger.js';
-import type { ActorId, Space } from './space.js';
+import type { ControlMethods } from './control.ts';
+import type { DownListener, DownNotice } from './down-notice.ts';
+import type { LinkWriter } from './mailbox/link-writer.ts';
+import type { Mailbox } from './mailbox/mailbox.ts';
+import type { ActorRef } from './messages/message.ts';
+import type { Messenger } from './messages/messenger.ts';
+import type { ActorId, Space } from './space.ts';
 
 /** The object that an actor receives on start, with its id and the means to reach other actors. */
 export interface ActorContext<Data = unknown> {

@@ -11,12 +11,12 @@
 import type { MessagePort } from 'node:worker_threads';
 import { expose, type Remote, wrap } from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
-import { RaftError } from '../base/errors.js';
-import { describe, nameAdvice } from '../base/options/options.js';
-import { type Clock, systemClock } from '../base/time/clock.js';
-import { type PackedError, packThrown, unpackThrown } from './messages/thrown.js';
-import { type AskOptions, Wait } from './messages/wait.js';
-import { nodeDown, rejected } from './request-errors.js';
+import { RaftError } from '../base/errors.ts';
+import { describe, nameAdvice } from '../base/options/options.ts';
+import { type Clock, systemClock } from '../base/time/clock.ts';
+import { type PackedError, packThrown, unpackThrown } from './messages/thrown.ts';
+import { type AskOptions, Wait } from './messages/wait.ts';
+import { nodeDown, rejected } from './request-errors.ts';
 
 /**
  * A function that an actor exposes to the thread that supervises it, in `Behavior.control`. It runs

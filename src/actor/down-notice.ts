@@ -6,8 +6,8 @@
  * An incarnation is one run of an actor, from a start to its death, counted from 1. A guest is an
  * actor in a thread that the supervisor did not start.
  */
-import type { ErrorRecord } from '../base/errors.js';
-import type { ActorId } from './space.js';
+import type { ErrorRecord } from '../base/errors.ts';
+import type { ActorId } from './space.ts';
 
 /**
  * Why an actor died.

@@ -24,17 +24,17 @@ import {
   receiveMessageOnPort,
   threadId,
 } from 'node:worker_threads';
-import { type ErrorRecord, unpackError } from '../base/errors.js';
-import { checkOption, type Option } from '../base/options/options.js';
-import { type Clock, mainProcess, systemClock } from '../base/time/clock.js';
-import { packDeath, throwUncaught } from './actor.js';
-import type { ActorContext, Behavior } from './behavior.js';
-import { exposeControl } from './control.js';
-import type { Loop } from './loop.js';
-import { messageActor } from './messages/message-actor.js';
-import { rejected } from './request-errors.js';
-import { type ActorRecord, RunningActor } from './running-actor.js';
-import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
+import { type ErrorRecord, unpackError } from '../base/errors.ts';
+import { checkOption, type Option } from '../base/options/options.ts';
+import { type Clock, mainProcess, systemClock } from '../base/time/clock.ts';
+import { packDeath, throwUncaught } from './actor.ts';
+import type { ActorContext, Behavior } from './behavior.ts';
+import { exposeControl } from './control.ts';
+import type { Loop } from './loop.ts';
+import { messageActor } from './messages/message-actor.ts';
+import { rejected } from './request-errors.ts';
+import { type ActorRecord, RunningActor } from './running-actor.ts';
+import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.ts';
 
 /**
  * An address that lets a thread of your own exchange messages with the actors (message-driven

@@ -15,14 +15,14 @@
  *       ◀──── IncarnationEnd ─    none of the actor's code is running any more
  */
 import { constants, runInThisContext } from 'node:vm';
-import { packError } from '../base/errors.js';
-import type { Refable } from '../base/runtime/keep-alive.js';
-import { type HostedRecord, type HostMessage, type IncarnationEnd, startHosted } from './actor.js';
-import type { StartActor } from './behavior.js';
-import type { Loop } from './loop.js';
-import type { Space } from './space.js';
-import type { Inheritance } from './supervisor/preloads.js';
-import { type StartedThread, startThread } from './supervisor/thread-entry.js';
+import { packError } from '../base/errors.ts';
+import type { Refable } from '../base/runtime/keep-alive.ts';
+import { type HostedRecord, type HostMessage, type IncarnationEnd, startHosted } from './actor.ts';
+import type { StartActor } from './behavior.ts';
+import type { Loop } from './loop.ts';
+import type { Space } from './space.ts';
+import type { Inheritance } from './supervisor/preloads.ts';
+import { type StartedThread, startThread } from './supervisor/thread-entry.ts';
 
 type OnEnd = (end: IncarnationEnd) => void;
 

@@ -27,23 +27,23 @@
 //     messages/                       `tell` and `ask`, built on frames
 //     space.ts                        shared state: which actors are alive, asleep or paused
 //     control.ts                      infrequent calls from the supervisor, over a `MessagePort`
-export { runActor } from './actor.js';
-export type { ActorContext, Behavior, StartActor } from './behavior.js';
-export type { ControlMethods } from './control.js';
-export type * from './down-notice.js';
-export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.js';
-export type { Lane, LinkCounters, Refusal, RingOptions } from './mailbox/link.js';
-export type { LinkWriter } from './mailbox/link-writer.js';
-export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox/mailbox.js';
-export type * from './messages/message.js';
-export { actorRef } from './messages/message.js';
-export { messageActor, type StartHandlers } from './messages/message-actor.js';
-export type { Messenger, MessengerCounters } from './messages/messenger.js';
-export type { AskOptions } from './messages/wait.js';
-export type { ActorCounters } from './running-actor.js';
-export { type ActorId, supervisorId } from './space.js';
-export type { Child, ChildState } from './supervisor/child.js';
-export type { ChildSpec, RestartType } from './supervisor/child-spec.js';
-export { type ActorName, Supervisor } from './supervisor/supervisor.js';
-export type * from './supervisor/supervisor-event.js';
-export type { Backoff, Strategy, SupervisorOptions } from './supervisor/supervisor-options.js';
+export { runActor } from './actor.ts';
+export type { ActorContext, Behavior, StartActor } from './behavior.ts';
+export type { ControlMethods } from './control.ts';
+export type * from './down-notice.ts';
+export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.ts';
+export type { Lane, LinkCounters, Refusal, RingOptions } from './mailbox/link.ts';
+export type { LinkWriter } from './mailbox/link-writer.ts';
+export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox/mailbox.ts';
+export type * from './messages/message.ts';
+export { actorRef } from './messages/message.ts';
+export { messageActor, type StartHandlers } from './messages/message-actor.ts';
+export type { Messenger, MessengerCounters } from './messages/messenger.ts';
+export type { AskOptions } from './messages/wait.ts';
+export type { ActorCounters } from './running-actor.ts';
+export { type ActorId, supervisorId } from './space.ts';
+export type { Child, ChildState } from './supervisor/child.ts';
+export type { ChildSpec, RestartType } from './supervisor/child-spec.ts';
+export { type ActorName, Supervisor } from './supervisor/supervisor.ts';
+export type * from './supervisor/supervisor-event.ts';
+export type { Backoff, Strategy, SupervisorOptions } from './supervisor/supervisor-options.ts';

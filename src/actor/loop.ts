@@ -15,11 +15,11 @@
  * 3. Sleep: announce sleep, check for work once more so that no wake-up is lost, and wait for the
  *    doorbell asynchronously. If there is work, yield to the event loop and run again.
  */
-import { afterInput, type Cancel, nextTick, type Timer } from '../base/time/clock.js';
-import type { Behavior } from './behavior.js';
-import type { Mailbox } from './mailbox/mailbox.js';
-import { Poller } from './poller.js';
-import { type ActorId, ringReason, type Space } from './space.js';
+import { afterInput, type Cancel, nextTick, type Timer } from '../base/time/clock.ts';
+import type { Behavior } from './behavior.ts';
+import type { Mailbox } from './mailbox/mailbox.ts';
+import { Poller } from './poller.ts';
+import { type ActorId, ringReason, type Space } from './space.ts';
 
 /** The loop's view of an actor. */
 export interface Runnable extends Pick<Behavior, 'turn' | 'dueMs'> {

@@ -7,7 +7,7 @@
  * counter, the _debt_, and each successful one reduces it by half as much. Above a threshold, every
  * failure causes exponentially more of the following polls to be skipped, up to 256.
  */
-import { monotonicMs } from '../base/time/thread-time.js';
+import { monotonicMs } from '../base/time/thread-time.ts';
 
 const pollMs = 0.1;
 /** Reading the clock costs more than a check for work. */

@@ -3,7 +3,7 @@
  * sets `details.outcome`, which tells the caller whether the request was certainly not executed
  * (`rejected`) or may have been (`unknown`).
  */
-import { type ErrorCode, type ErrorDetails, RaftError } from '../base/errors.js';
+import { type ErrorCode, type ErrorDetails, RaftError } from '../base/errors.ts';
 
 /** Creates an error for a request that was not executed and never will be. */
 export function rejected(code: ErrorCode, message: string, details: ErrorDetails = {}): RaftError {

@@ -11,27 +11,27 @@
  * stops the actor gracefully or `abandon` kills it.
  */
 
-import { isRaftError } from '../base/errors.js';
-import { callback, checkOption } from '../base/options/options.js';
-import { EventHub } from '../base/runtime/events.js';
-import { isThenable } from '../base/runtime/promises.js';
-import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
-import { adoptTime } from '../base/time/thread-time.js';
-import type { ActorContext, Behavior, InternalBehavior } from './behavior.js';
-import { type ControlMethods, callMethod } from './control.js';
-import type { DownListener, DownNotice } from './down-notice.js';
-import { Loop } from './loop.js';
-import type { LinkBuffers } from './mailbox/link.js';
-import { LinkWriter } from './mailbox/link-writer.js';
-import type { MailboxCounters } from './mailbox/mailbox.js';
-import { Mailbox } from './mailbox/mailbox.js';
-import { failureError } from './messages/failure.js';
-import type { ActorRef } from './messages/message.js';
-import type { MessengerCounters } from './messages/messenger.js';
-import { Messenger } from './messages/messenger.js';
-import { packThrown } from './messages/thrown.js';
-import { stopped } from './request-errors.js';
-import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
+import { isRaftError } from '../base/errors.ts';
+import { callback, checkOption } from '../base/options/options.ts';
+import { EventHub } from '../base/runtime/events.ts';
+import { isThenable } from '../base/runtime/promises.ts';
+import { afterInput, type Clock, systemClock } from '../base/time/clock.ts';
+import { adoptTime } from '../base/time/thread-time.ts';
+import type { ActorContext, Behavior, InternalBehavior } from './behavior.ts';
+import { type ControlMethods, callMethod } from './control.ts';
+import type { DownListener, DownNotice } from './down-notice.ts';
+import { Loop } from './loop.ts';
+import type { LinkBuffers } from './mailbox/link.ts';
+import { LinkWriter } from './mailbox/link-writer.ts';
+import type { MailboxCounters } from './mailbox/mailbox.ts';
+import { Mailbox } from './mailbox/mailbox.ts';
+import { failureError } from './messages/failure.ts';
+import type { ActorRef } from './messages/message.ts';
+import type { MessengerCounters } from './messages/messenger.ts';
+import { Messenger } from './messages/messenger.ts';
+import { packThrown } from './messages/thrown.ts';
+import { stopped } from './request-errors.ts';
+import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.ts';
 
 /**
  * Everything that a thread needs to run one incarnation of an actor. It is structured-cloneable.

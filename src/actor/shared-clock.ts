@@ -8,7 +8,7 @@
  * would drift apart, and Raft's read leases would be unsafe (`raft/reads/lease.ts`).
  */
 
-import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.js';
+import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.ts';
 import {
   type Cancel,
   type Clock,
@@ -16,8 +16,8 @@ import {
   systemClock,
   type Timer,
   type TimerOptions,
-} from '../base/time/clock.js';
-import { FakeTime } from '../base/time/fake-time.js';
+} from '../base/time/clock.ts';
+import { FakeTime } from '../base/time/fake-time.ts';
 
 const sequenceBytes = 8;
 

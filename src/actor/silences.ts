@@ -13,8 +13,8 @@
  * any that a leader has observed. This holds because the leader reads the clock before the silent
  * flag, whereas ending a silence clears the flag before reading the clock.
  */
-import { addFenced, exchangeFenced } from '../base/memory/fences.js';
-import type { Clock } from '../base/time/clock.js';
+import { addFenced, exchangeFenced } from '../base/memory/fences.ts';
+import type { Clock } from '../base/time/clock.ts';
 
 /**
  * A client's fault state, as the leader needs it. `incarnation` counts the starts of the client's

@@ -16,10 +16,10 @@
  * has cut off (`silences.ts`).
  */
 
-import { exchangeFenced, orFenced } from '../base/memory/fences.js';
-import type { Clock } from '../base/time/clock.js';
-import { allocateClock, SharedClock } from './shared-clock.js';
-import { allocateSilences, Silences } from './silences.js';
+import { exchangeFenced, orFenced } from '../base/memory/fences.ts';
+import type { Clock } from '../base/time/clock.ts';
+import { allocateClock, SharedClock } from './shared-clock.ts';
+import { allocateSilences, Silences } from './silences.ts';
 
 /**
  * The id of an actor, a unit of code that communicates with others through messages. The id is a

@@ -12,11 +12,11 @@ import {
   integer,
   optionError,
   rejectExtraOptions,
-} from '../base/options/options.js';
-import { checkValue } from './codec.js';
-import { keyBytes, keyText, spanOfKey } from './key-range.js';
-import type { MethodOptions } from './method-options.js';
-import type { Move, StoreOperation } from './operation.js';
+} from '../base/options/options.ts';
+import { checkValue } from './codec.ts';
+import { keyBytes, keyText, spanOfKey } from './key-range.ts';
+import type { MethodOptions } from './method-options.ts';
+import type { Move, StoreOperation } from './operation.ts';
 import type {
   AtomicResult,
   BalsaAtomic,
@@ -29,11 +29,11 @@ import type {
   StoreInfo,
   Value,
   WriteOptions,
-} from './store.js';
-import { noTtlToKeep } from './store-errors.js';
-import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-limits.js';
-import { checkOutsideMove, moveOf } from './writes/move.js';
-import { incrementOf, setOf } from './writes/write.js';
+} from './store.ts';
+import { noTtlToKeep } from './store-errors.ts';
+import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-limits.ts';
+import { checkOutsideMove, moveOf } from './writes/move.ts';
+import { incrementOf, setOf } from './writes/write.ts';
 
 /** The limits, option validators and store description that `AtomicWrite` needs from its store. */
 export interface AtomicEngine extends WriteLimits {

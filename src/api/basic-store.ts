@@ -3,10 +3,10 @@
  * adapters, so it gains no required members. New methods go into `Store` (`store.ts`).
  */
 
-import type { Settled } from '../base/errors.js';
-import type { Consistency } from '../protocol/frames.js';
-import type { Value } from '../protocol/value.js';
-import type { Lease, LeaseId, Lock, LockInfo } from './lease.js';
+import type { Settled } from '../base/errors.ts';
+import type { Consistency } from '../protocol/frames.ts';
+import type { Value } from '../protocol/value.ts';
+import type { Lease, LeaseId, Lock, LockInfo } from './lease.ts';
 import type {
   BreakLockOptions,
   CallOptions,
@@ -21,10 +21,10 @@ import type {
   TransactionOptions,
   WatchOptions,
   WriteOptions,
-} from './store-options.js';
+} from './store-options.ts';
 
-export type * from './lease.js';
-export type * from './store-options.js';
+export type * from './lease.ts';
+export type * from './store-options.ts';
 export type { Consistency, Settled, Value };
 
 /**

@@ -11,7 +11,7 @@
  * process short of memory, the budget is "tight": it shrinks, and also counts the calls' heap
  * overhead.
  */
-import { callBytesFor, memoryLeft, memoryLimitBytes } from '../base/memory/process-limit.js';
+import { callBytesFor, memoryLeft, memoryLimitBytes } from '../base/memory/process-limit.ts';
 
 /** Reads and writes are counted separately, so that a burst of writes does not make reads fail. */
 export type CallKind = 'reads' | 'writes';

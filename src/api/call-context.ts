@@ -12,11 +12,11 @@
  * balsa's own work belongs to no caller. The queue, the cache and the adapters therefore leave the
  * context when they are called, and so does all code that calls a listener.
  */
-import { callback, checkOption, optionError } from '../base/options/options.js';
-import { activitiesIn, currentScope, unscoped } from '../base/runtime/scope.js';
-import type { WriteCall } from './call-options.js';
-import type { Lock } from './store.js';
-import { isSameStore } from './store-info.js';
+import { callback, checkOption, optionError } from '../base/options/options.ts';
+import { activitiesIn, currentScope, unscoped } from '../base/runtime/scope.ts';
+import type { WriteCall } from './call-options.ts';
+import type { Lock } from './store.ts';
+import { isSameStore } from './store-info.ts';
 
 /** A running callback. `client` is that of the store's `info()`. */
 export type Activity<Run = object> =

@@ -4,10 +4,10 @@
  * such an object a `call`.
  */
 
-import type { Clock } from '../base/time/clock.js';
-import type { Consistency } from '../protocol/frames.js';
-import type { NodeId } from '../raft/index.js';
-import type { LeaseId, Lock, WriteName } from './store.js';
+import type { Clock } from '../base/time/clock.ts';
+import type { Consistency } from '../protocol/frames.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { LeaseId, Lock, WriteName } from './store.ts';
 
 /** Validated `CallOptions`. */
 export interface CheckedCall {

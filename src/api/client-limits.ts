@@ -3,9 +3,9 @@
  * the bytes of its in-flight calls and the number of its open watches. This file defines the
  * options, the byte counter, and the `RAFT_OVERLOADED` errors for exceeding a limit.
  */
-import { RaftError } from '../base/errors.js';
-import { flag, integer, type OptionTable } from '../base/options/options.js';
-import type { BudgetShare } from './call-budget.js';
+import { RaftError } from '../base/errors.ts';
+import { flag, integer, type OptionTable } from '../base/options/options.ts';
+import type { BudgetShare } from './call-budget.ts';
 
 export interface ClientLimits {
   readonly retry: boolean;

@@ -3,15 +3,15 @@
  * The _engine_ (balsa's own cluster or etcd) passes these settings to `StoreMethods`. A _handle_ is
  * a store object that can be closed separately from the client's other handles.
  */
-import type { Clock } from '../base/time/clock.js';
-import { type EngineLimits, engineLimits } from './engine-limits.js';
-import { type MethodOptions, type MethodSettings, methodOptions } from './method-options.js';
-import type { ReadBudget } from './read-budget.js';
-import type { StoreInfo } from './store.js';
-import { newInfo, type StoreIdentity } from './store-info.js';
-import { Contention } from './transactions/contention.js';
-import { KeyLocks } from './transactions/key-locks.js';
-import type { WriteLimits } from './write-limits.js';
+import type { Clock } from '../base/time/clock.ts';
+import { type EngineLimits, engineLimits } from './engine-limits.ts';
+import { type MethodOptions, type MethodSettings, methodOptions } from './method-options.ts';
+import type { ReadBudget } from './read-budget.ts';
+import type { StoreInfo } from './store.ts';
+import { newInfo, type StoreIdentity } from './store-info.ts';
+import { Contention } from './transactions/contention.ts';
+import { KeyLocks } from './transactions/key-locks.ts';
+import type { WriteLimits } from './write-limits.ts';
 
 /** The settings and capabilities that an engine passes to `StoreMethods`. */
 export interface EngineOptions extends MethodSettings, WriteLimits, StoreIdentity {

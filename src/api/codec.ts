@@ -2,12 +2,12 @@
  * Validation of a store's `codec` option, which selects how values are serialized, and of the
  * values passed to writes. Also re-exports the codecs from `protocol/codecs.ts`.
  */
-import { type Option, oneOf } from '../base/options/options.js';
-import { type CodecName, codecs } from '../protocol/codecs.js';
-import { undefinedValue } from '../protocol/encoding/value-errors.js';
-import type { Value } from './basic-store.js';
+import { type Option, oneOf } from '../base/options/options.ts';
+import { type CodecName, codecs } from '../protocol/codecs.ts';
+import { undefinedValue } from '../protocol/encoding/value-errors.ts';
+import type { Value } from './basic-store.ts';
 
-export { type Codec, type CodecName, codecs } from '../protocol/codecs.js';
+export { type Codec, type CodecName, codecs } from '../protocol/codecs.ts';
 
 /** The option that chooses the codec of a store. */
 export const codecOption: Option<CodecName> = {

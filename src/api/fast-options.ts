@@ -4,11 +4,11 @@
  * directly here. Both paths must give the same result.
  */
 
-import { isPlain } from '../base/options/fields.js';
-import type { Option } from '../base/options/options.js';
-import type { CheckedRead, CheckedSet } from './call-options.js';
-import { leaseId, onceKey, timeLimit } from './option-fields.js';
-import type { ReadOptions, SetOptions } from './store.js';
+import { isPlain } from '../base/options/fields.ts';
+import type { Option } from '../base/options/options.ts';
+import type { CheckedRead, CheckedSet } from './call-options.ts';
+import { leaseId, onceKey, timeLimit } from './option-fields.ts';
+import type { ReadOptions, SetOptions } from './store.ts';
 
 /**
  * Adds a fast path to a validator, because general validation takes longer than a read from shared

@@ -12,14 +12,14 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../base/errors.js';
+import { RaftError } from '../base/errors.ts';
 import {
   copyFields,
   fieldNames,
   isPlain,
   isRecord,
   isValueObject,
-} from '../base/options/fields.js';
+} from '../base/options/fields.ts';
 import {
   checkOption,
   describe,
@@ -27,12 +27,12 @@ import {
   nameAdvice,
   type Option,
   optionError,
-} from '../base/options/options.js';
-import { keyText } from '../protocol/key-text.js';
-import { afterPrefix } from '../protocol/prefix.js';
-import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
-import type { KeySpan } from './operation.js';
-import type { Key, KeyRange } from './store.js';
+} from '../base/options/options.ts';
+import { keyText } from '../protocol/key-text.ts';
+import { afterPrefix } from '../protocol/prefix.ts';
+import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.ts';
+import type { KeySpan } from './operation.ts';
+import type { Key, KeyRange } from './store.ts';
 
 export { keyText };
 

@@ -9,9 +9,9 @@
  * `exactlyOnce: false` omits. The features therefore name the prefixes of their keys, and the etcd
  * engine always adds an idempotency key to the writes under those prefixes.
  */
-import { isRaftError } from '../base/errors.js';
-import { untilAborted } from '../base/time/call-deadline.js';
-import { failureOf, type Settle } from './write-outcome.js';
+import { isRaftError } from '../base/errors.ts';
+import { untilAborted } from '../base/time/call-deadline.ts';
+import { failureOf, type Settle } from './write-outcome.ts';
 
 /** The hidden property of `store.info().client` that holds the client's `LateWrites`. */
 export const lateWritesKey: unique symbol = Symbol.for('balsa.late-writes');

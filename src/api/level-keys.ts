@@ -5,11 +5,11 @@
  * named `3`, so the rule depends on who writes: the Level adapter and the tools that copy records
  * mark their keys with `asRecordKey`. The mark travels with the key, through any wrapper's queue.
  */
-import { optionError } from '../base/options/options.js';
-import { beginsWith, overlap } from '../protocol/prefix.js';
-import { reservedPrefixes } from '../protocol/reserved-keys.js';
-import { isRecordKey, keyText } from './key-range.js';
-import type { Key } from './store.js';
+import { optionError } from '../base/options/options.ts';
+import { beginsWith, overlap } from '../protocol/prefix.ts';
+import { reservedPrefixes } from '../protocol/reserved-keys.ts';
+import { isRecordKey, keyText } from './key-range.ts';
+import type { Key } from './store.ts';
 
 const { level } = reservedPrefixes;
 const levelBytes = Buffer.from(level);

@@ -18,8 +18,8 @@ import {
   optional,
   optionError,
   protective,
-} from '../base/options/options.js';
-import { type Consistency, consistencyCode } from '../protocol/frames.js';
+} from '../base/options/options.ts';
+import { type Consistency, consistencyCode } from '../protocol/frames.ts';
 import type {
   CheckedBreak,
   CheckedCall,
@@ -35,8 +35,8 @@ import type {
   ReadCall,
   Reserve,
   WriteCall,
-} from './call-options.js';
-import { fastReadOptions, fastSetOptions, withFastPath } from './fast-options.js';
+} from './call-options.ts';
+import { fastReadOptions, fastSetOptions, withFastPath } from './fast-options.ts';
 import {
   attachedLease,
   condition,
@@ -52,7 +52,7 @@ import {
   revision,
   timeLimit,
   token,
-} from './option-fields.js';
+} from './option-fields.ts';
 
 /** The option validators of a store, one for each kind of call. */
 export interface MethodOptions {

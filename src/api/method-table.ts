@@ -5,7 +5,7 @@
  *
  * The types make the compiler require a row for each method, and a role for each parameter.
  */
-import type { LockedStore, Store } from './store.js';
+import type { LockedStore, Store } from './store.ts';
 
 /**
  * The role of an argument. `pairs` is a list of key-value pairs, and `target` is a key or a range.

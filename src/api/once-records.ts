@@ -3,8 +3,8 @@
  * count or delete them. A record holds the result of a write made with the `once` option.
  * `protocol/once-keys.ts` defines the keys.
  */
-import { onceStart } from '../protocol/once-keys.js';
-import { keyText } from './key-range.js';
+import { onceStart } from '../protocol/once-keys.ts';
+import { keyText } from './key-range.ts';
 
 /**
  * The key range in which the store keeps its idempotency records. A record holds the result of a

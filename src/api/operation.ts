@@ -4,8 +4,8 @@
  * list of `StoreOperation`s (`writes/write.ts`). Most `Store` methods are built on these two, so
  * they behave the same on both engines.
  */
-import type { KeySpan } from '../protocol/batch-writer.js';
-import type { LeaseId, Lock, StoreEntry } from './store.js';
+import type { KeySpan } from '../protocol/batch-writer.ts';
+import type { LeaseId, Lock, StoreEntry } from './store.ts';
 
 export type { KeySpan };
 

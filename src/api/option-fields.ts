@@ -17,15 +17,15 @@ import {
   protective,
   text,
   undefinedValue,
-} from '../base/options/options.js';
-import { fingerprintRules } from '../protocol/encoding/rules.js';
-import { recordKeyOf } from '../protocol/once-keys.js';
-import { argumentsHashOf } from '../protocol/once-record.js';
-import { isWellFormed } from '../protocol/text.js';
-import { valueToBytes } from '../protocol/value.js';
-import type { NodeId } from '../raft/index.js';
-import type { OnceKey, WriteCall } from './call-options.js';
-import type { LeaseId, Lock, WriteName } from './store.js';
+} from '../base/options/options.ts';
+import { fingerprintRules } from '../protocol/encoding/rules.ts';
+import { recordKeyOf } from '../protocol/once-keys.ts';
+import { argumentsHashOf } from '../protocol/once-record.ts';
+import { isWellFormed } from '../protocol/text.ts';
+import { valueToBytes } from '../protocol/value.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { OnceKey, WriteCall } from './call-options.ts';
+import type { LeaseId, Lock, WriteName } from './store.ts';
 
 export const timeLimit = { min: 1, max: 86_400_000 } as const;
 export const node: Option<NodeId | undefined> = optional(text('a node id'));

@@ -4,7 +4,7 @@
  * application's transaction, so that those keys never push the transaction over its size limits.
  * The cache uses the other two to make its scans cheaper.
  */
-import type { StoreEntry } from './store.js';
+import type { StoreEntry } from './store.ts';
 
 /**
  * Pass this as the second argument of `tx.get` to make the read optional. The commit checks the key

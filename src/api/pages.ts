@@ -3,10 +3,10 @@
  * pages at the revision of the first one, so the result is a consistent snapshot. A `Hold` keeps
  * the store from compacting that revision in the meantime.
  */
-import type { CheckedRange, ReadCall } from './call-options.js';
-import type { EngineLimits } from './engine-limits.js';
-import { anyKey, keyBytes, spanOfKey } from './key-range.js';
-import type { KeySpan, Page, PageQuery } from './operation.js';
+import type { CheckedRange, ReadCall } from './call-options.ts';
+import type { EngineLimits } from './engine-limits.ts';
+import { anyKey, keyBytes, spanOfKey } from './key-range.ts';
+import type { KeySpan, Page, PageQuery } from './operation.ts';
 
 export type ReadPage = (query: PageQuery, call: ReadCall) => Promise<Page>;
 

@@ -12,7 +12,7 @@
  * so that the time the application spends on a result is counted before the next read resumes.
  * While reads from an earlier iteration are waiting, only a few new reads may overtake each of them.
  */
-import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
+import { afterInput, type Clock, systemClock } from '../base/time/clock.ts';
 
 /**
  * The length of a slice. A timer can be delayed by up to four slices: two before the scheduled

@@ -4,11 +4,11 @@
  * memory.
  */
 import { isMap } from 'node:util/types';
-import { isRaftError } from '../base/errors.js';
-import { anyList, checkOption, describe, isList, optionError } from '../base/options/options.js';
-import { type KeyOptions, keyBytes, keyText } from './key-range.js';
-import type { Key, Value } from './store.js';
-import { tooLarge, type WriteLimits } from './write-limits.js';
+import { isRaftError } from '../base/errors.ts';
+import { anyList, checkOption, describe, isList, optionError } from '../base/options/options.ts';
+import { type KeyOptions, keyBytes, keyText } from './key-range.ts';
+import type { Key, Value } from './store.ts';
+import { tooLarge, type WriteLimits } from './write-limits.ts';
 
 type Limits = KeyOptions & WriteLimits;
 type Entry = readonly [Key, Value];

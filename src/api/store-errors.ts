@@ -5,10 +5,10 @@
  *
  * The functions at the end turn synchronous errors into promise rejections or defer them.
  */
-import { RaftError } from '../base/errors.js';
-import { optionError } from '../base/options/options.js';
-import { inMicrotask } from '../base/runtime/promises.js';
-import type { LeaseId } from './store.js';
+import { RaftError } from '../base/errors.ts';
+import { optionError } from '../base/options/options.ts';
+import { inMicrotask } from '../base/runtime/promises.ts';
+import type { LeaseId } from './store.ts';
 
 /** The error for a revision that has been compacted. `oldest` is the oldest one still available. */
 export function compacted(revision: number, oldest: number): RaftError {

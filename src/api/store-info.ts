@@ -2,11 +2,11 @@
  * Builds the frozen object that `store.info()` returns: the store's engine, codec and size limits.
  */
 
-import { type CodecName, codecs } from '../protocol/codecs.js';
-import { codecNames } from '../protocol/once-record.js';
-import { LateWrites, lateWritesKey } from './late-writes.js';
-import type { StoreInfo } from './store.js';
-import type { WriteLimits } from './write-limits.js';
+import { type CodecName, codecs } from '../protocol/codecs.ts';
+import { codecNames } from '../protocol/once-record.ts';
+import { LateWrites, lateWritesKey } from './late-writes.ts';
+import type { StoreInfo } from './store.ts';
+import type { WriteLimits } from './write-limits.ts';
 
 export interface StoreIdentity {
   /** Identifies the store among those that this thread uses. Default: each client has its own. */

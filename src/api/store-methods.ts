@@ -11,26 +11,26 @@
  * handles, which are instances of this class that share their state but are closed separately.
  */
 
-import { type ErrorCode, isRaftError } from '../base/errors.js';
-import { anyList, checkOption, copyOptions } from '../base/options/options.js';
-import { storeClasses } from '../base/runtime/simulated.js';
-import { cleanUp } from '../base/time/clean-up.js';
-import type { Clock } from '../base/time/clock.js';
-import { AtomicWrite } from './atomic.js';
-import { locksOn, refuseInTransaction } from './call-context.js';
+import { type ErrorCode, isRaftError } from '../base/errors.ts';
+import { anyList, checkOption, copyOptions } from '../base/options/options.ts';
+import { storeClasses } from '../base/runtime/simulated.ts';
+import { cleanUp } from '../base/time/clean-up.ts';
+import type { Clock } from '../base/time/clock.ts';
+import { AtomicWrite } from './atomic.ts';
+import { locksOn, refuseInTransaction } from './call-context.ts';
 import {
   type CheckedCall,
   type CheckedLease,
   type CheckedRead,
   type ReadCall,
   remainderOf,
-} from './call-options.js';
-import { type Common, commonOf, type EngineOptions } from './client-state.js';
-import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
-import type { KeySpan, Page, PageQuery } from './operation.js';
-import { byPage, type PagedEntries, withoutValues } from './optional-access.js';
-import { type Hold, oneEntry, pagesOf } from './pages.js';
-import type * as api from './store.js';
+} from './call-options.ts';
+import { type Common, commonOf, type EngineOptions } from './client-state.ts';
+import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.ts';
+import type { KeySpan, Page, PageQuery } from './operation.ts';
+import { byPage, type PagedEntries, withoutValues } from './optional-access.ts';
+import { type Hold, oneEntry, pagesOf } from './pages.ts';
+import type * as api from './store.ts';
 import type {
   BalsaAtomic,
   Key,
@@ -41,16 +41,16 @@ import type {
   Transaction,
   Value,
   Watch,
-} from './store.js';
-import { deferError, orRejected } from './store-errors.js';
-import { Deadlines } from './transactions/deadlines.js';
-import type { Observation } from './transactions/key-locks.js';
-import { runTransaction, type TransactionEngine } from './transactions/transaction.js';
-import { visibleReader } from './visible-ranges.js';
-import { refuseHeld, withLock } from './with-lock.js';
-import type { CalledWrite } from './writes/called-write.js';
-import { KeyWrites } from './writes/key-writes.js';
-import type { Outcome } from './writes/write.js';
+} from './store.ts';
+import { deferError, orRejected } from './store-errors.ts';
+import { Deadlines } from './transactions/deadlines.ts';
+import type { Observation } from './transactions/key-locks.ts';
+import { runTransaction, type TransactionEngine } from './transactions/transaction.ts';
+import { visibleReader } from './visible-ranges.ts';
+import { refuseHeld, withLock } from './with-lock.ts';
+import type { CalledWrite } from './writes/called-write.ts';
+import { KeyWrites } from './writes/key-writes.ts';
+import type { Outcome } from './writes/write.ts';
 
 /**
  * How long disposing of a lease or lock may wait if the store has `retry`. The disposer cannot know

@@ -2,10 +2,10 @@
  * The public option types of the `Store` methods. `method-options.ts` validates these options and
  * fills in their defaults.
  */
-import type { Consistency } from '../protocol/frames.js';
-import type { Value } from '../protocol/value.js';
-import type { NodeId } from '../raft/index.js';
-import type { LeaseId, Lock } from './lease.js';
+import type { Consistency } from '../protocol/frames.ts';
+import type { Value } from '../protocol/value.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { LeaseId, Lock } from './lease.ts';
 
 /**
  * The options that every store call accepts. Concurrent calls can be sent in one batch if these

@@ -39,10 +39,10 @@ import type {
   Value,
   WatchOptions,
   WriteOptions,
-} from './basic-store.js';
-import type { CodecName } from './codec.js';
+} from './basic-store.ts';
+import type { CodecName } from './codec.ts';
 
-export type * from './basic-store.js';
+export type * from './basic-store.ts';
 
 /**
  * A store's backend, value encoding (codec) and size limits, as returned by `store.info()`. These

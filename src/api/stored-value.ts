@@ -1,10 +1,10 @@
 /**
  * Decodes a value that was read from the store, and adds the key to the error if decoding fails.
  */
-import { isRaftError, RaftError } from '../base/errors.js';
-import type { Codec } from './codec.js';
-import { keyText } from './key-range.js';
-import type { Key, Value } from './store.js';
+import { isRaftError, RaftError } from '../base/errors.ts';
+import type { Codec } from './codec.ts';
+import { keyText } from './key-range.ts';
+import type { Key, Value } from './store.ts';
 
 /**
  * Decodes the value of `key`. Throws `RAFT_VALUE_UNREADABLE`, or `RAFT_INVALID_OPTION` if the value

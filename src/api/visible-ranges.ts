@@ -3,12 +3,12 @@
  * (`protocol/reserved-keys.ts`). The engine gets one request or guard for each visible part, so it
  * never scans the records in between.
  */
-import { isRaftError } from '../base/errors.js';
-import { visiblePartsOf } from '../protocol/reserved-keys.js';
-import type { ReadCall } from './call-options.js';
-import type { Guard, KeySpan, Page, PageQuery } from './operation.js';
-import { type Holder, oneEntry, type ReadPage } from './pages.js';
-import type { StoreEntry } from './store.js';
+import { isRaftError } from '../base/errors.ts';
+import { visiblePartsOf } from '../protocol/reserved-keys.ts';
+import type { ReadCall } from './call-options.ts';
+import type { Guard, KeySpan, Page, PageQuery } from './operation.ts';
+import { type Holder, oneEntry, type ReadPage } from './pages.ts';
+import type { StoreEntry } from './store.ts';
 
 export type RangeGuard = Extract<Guard, { readonly kind: 'range' }>;
 

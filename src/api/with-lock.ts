@@ -6,16 +6,16 @@
  * also receives a `LockedStore`, which adds it in any context. The lock is released only after those
  * writes have settled.
  */
-import { tryOrUndefined } from '../base/errors.js';
-import { callback, checkOption, copyOptions, optionError } from '../base/options/options.js';
-import { currentScope, Scope } from '../base/runtime/scope.js';
-import { CallDeadline } from '../base/time/call-deadline.js';
-import { cleanUp } from '../base/time/clean-up.js';
-import type { Clock } from '../base/time/clock.js';
-import { type HeldLock, locksOn, refuseInTransaction, whileHeld } from './call-context.js';
-import { writeOptionNames } from './method-options.js';
-import { type MethodName, methodsWhere, methodTable } from './method-table.js';
-import type { LeaseOptions, Lock, LockedCode, LockedStore, Store, WriteOptions } from './store.js';
+import { tryOrUndefined } from '../base/errors.ts';
+import { callback, checkOption, copyOptions, optionError } from '../base/options/options.ts';
+import { currentScope, Scope } from '../base/runtime/scope.ts';
+import { CallDeadline } from '../base/time/call-deadline.ts';
+import { cleanUp } from '../base/time/clean-up.ts';
+import type { Clock } from '../base/time/clock.ts';
+import { type HeldLock, locksOn, refuseInTransaction, whileHeld } from './call-context.ts';
+import { writeOptionNames } from './method-options.ts';
+import { type MethodName, methodsWhere, methodTable } from './method-table.ts';
+import type { LeaseOptions, Lock, LockedCode, LockedStore, Store, WriteOptions } from './store.ts';
 
 type Method = (...args: unknown[]) => unknown;
 

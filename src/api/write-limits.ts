@@ -6,14 +6,14 @@
  * be a wrapper or a mock.
  */
 
-import { RaftError, tryOrUndefined } from '../base/errors.js';
-import { optionError } from '../base/options/options.js';
-import { isThenable } from '../base/runtime/promises.js';
-import { codecNames } from '../protocol/once-record.js';
-import type { OutstandingBytes } from './client-limits.js';
-import type { Codec } from './codec.js';
-import type { StoreOperation } from './operation.js';
-import type { BasicStore, Store, StoreInfo } from './store.js';
+import { RaftError, tryOrUndefined } from '../base/errors.ts';
+import { optionError } from '../base/options/options.ts';
+import { isThenable } from '../base/runtime/promises.ts';
+import { codecNames } from '../protocol/once-record.ts';
+import type { OutstandingBytes } from './client-limits.ts';
+import type { Codec } from './codec.ts';
+import type { StoreOperation } from './operation.ts';
+import type { BasicStore, Store, StoreInfo } from './store.ts';
 
 export interface SizeLimits {
   readonly valueBytesMax: number;

@@ -10,7 +10,7 @@
  * then its outcome and its `settle` describe something else. Each engine therefore counts a write's
  * attempts in `Attempts`, and passes every error through `failureOf` before it reaches the caller.
  */
-import { type FailedOutcome, isRaftError, RaftError, type Settled } from '../base/errors.js';
+import { type FailedOutcome, isRaftError, RaftError, type Settled } from '../base/errors.ts';
 
 /** Finds out whether a write was applied. If it was not, ensures that it never will be. */
 export type Settle = () => Promise<Settled>;

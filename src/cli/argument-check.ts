@@ -10,7 +10,7 @@
  * Anything after `--` or `--flag=` is always taken literally. A "word" is one element of `argv`.
  */
 import type { Command, Option as Flag } from 'commander';
-import { describe, optionError } from '../base/options/options.js';
+import { describe, optionError } from '../base/options/options.ts';
 
 /**
  * Matches an argument that starts with a curly quote and contains no space. An argument with a

@@ -7,15 +7,15 @@
  * ZeroMQ. This file parses the broker's arguments, opens the node's storage, and connects the Raft
  * node (`BrokerNode`) to the broker's sockets.
  */
-import { systemClock } from '../base/time/clock.js';
-import { BrokerNode, entryBytesMax } from '../lab/chistributed/broker/broker-node.js';
-import { BrokerSockets, loadZeromq } from '../lab/chistributed/broker/broker-sockets.js';
-import { lockDirectory } from '../storage/directory/directory-lock.js';
-import { directoryIdOf } from '../storage/directory/identity.js';
-import { openFileStorage } from '../storage/index.js';
-import { nodeHelp, parseNodeArguments } from './chi/node-arguments.js';
-import { openNodeDirectory } from './chi/node-directory.js';
-import { exitCode, failureOf } from './command.js';
+import { systemClock } from '../base/time/clock.ts';
+import { BrokerNode, entryBytesMax } from '../lab/chistributed/broker/broker-node.ts';
+import { BrokerSockets, loadZeromq } from '../lab/chistributed/broker/broker-sockets.ts';
+import { lockDirectory } from '../storage/directory/directory-lock.ts';
+import { directoryIdOf } from '../storage/directory/identity.ts';
+import { openFileStorage } from '../storage/index.ts';
+import { nodeHelp, parseNodeArguments } from './chi/node-arguments.ts';
+import { openNodeDirectory } from './chi/node-directory.ts';
+import { exitCode, failureOf } from './command.ts';
 
 /** Scripts write few log entries, so the log's segments and its total size can be small. */
 const segmentBytes = 2 ** 21;

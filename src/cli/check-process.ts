@@ -9,9 +9,9 @@ import { fork, type StdioOptions } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
-import { exitCode, failureOf } from './command.js';
-import type { Interruption } from './terminal/interruption.js';
-import type { Terminal } from './terminal/terminal.js';
+import { exitCode, failureOf } from './command.ts';
+import type { Interruption } from './terminal/interruption.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** What the parent needs to know if the child crashes. */
 interface Progress {

@@ -5,9 +5,9 @@
  * and scripts, and returns the same exit codes, but runs the scripts on a balsa cluster in this
  * process.
  */
-import { runChistributed } from './chi/chistributed-program.js';
-import { Interruption } from './terminal/interruption.js';
-import { createTerminal } from './terminal/terminal.js';
+import { runChistributed } from './chi/chistributed-program.ts';
+import { Interruption } from './terminal/interruption.ts';
+import { createTerminal } from './terminal/terminal.ts';
 
 using interruption = new Interruption();
 const terminal = createTerminal(interruption.signal);

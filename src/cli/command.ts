@@ -3,11 +3,11 @@
  * standard error and an exit code. Shared by the `balsa` and `balsa-chistributed` executables.
  */
 import { type Command, CommanderError } from 'commander';
-import { isRaftError } from '../base/errors.js';
-import { withoutPasswords } from '../base/options/options.js';
-import { printableLines } from '../base/runtime/printable.js';
-import { checkArguments } from './argument-check.js';
-import type { Terminal } from './terminal/terminal.js';
+import { isRaftError } from '../base/errors.ts';
+import { withoutPasswords } from '../base/options/options.ts';
+import { printableLines } from '../base/runtime/printable.ts';
+import { checkArguments } from './argument-check.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** The exit codes of `balsa`. */
 export const exitCode = {

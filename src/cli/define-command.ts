@@ -7,10 +7,10 @@
  * the action.
  */
 import { type Command, Option as Flag } from 'commander';
-import { describe, invalidValue, type Option, optionError } from '../base/options/options.js';
-import { hasThousandsDot, type Setting, type ValuesOf } from '../base/options/setting.js';
-import { type CommandMaker, exitCode } from './command.js';
-import type { Terminal } from './terminal/terminal.js';
+import { describe, invalidValue, type Option, optionError } from '../base/options/options.ts';
+import { hasThousandsDot, type Setting, type ValuesOf } from '../base/options/setting.ts';
+import { type CommandMaker, exitCode } from './command.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 type Settings = Readonly<Record<string, Setting<unknown>>>;
 

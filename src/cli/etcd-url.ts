@@ -1,8 +1,8 @@
 /**
  * Validates an etcd URL on the command line, so that the error names the flag that it came from.
  */
-import { describe, optionError } from '../base/options/options.js';
-import { membersOfUrl } from '../etcd/options.js';
+import { describe, optionError } from '../base/options/options.ts';
+import { membersOfUrl } from '../etcd/options.ts';
 
 /** Returns `url`, or throws `RAFT_INVALID_OPTION` if it is malformed. */
 export function checkEtcdUrl(flag: '--store' | '--from' | '--to', url: string): string {

@@ -4,13 +4,13 @@
  * as leader. `balsa check` draws these on its HTML timeline; they never affect the linearizability
  * verdict.
  */
-import { isRaftError } from '../base/errors.js';
-import { counted } from '../base/format/figures.js';
-import { printable } from '../base/runtime/printable.js';
-import { formatValue, invalidHistory, parseLine } from '../lab/check/event.js';
-import type { Band, PageLeader } from '../lab/check/page/history-page.js';
-import { readInput } from './input-file.js';
-import type { Output } from './terminal/terminal.js';
+import { isRaftError } from '../base/errors.ts';
+import { counted } from '../base/format/figures.ts';
+import { printable } from '../base/runtime/printable.ts';
+import { formatValue, invalidHistory, parseLine } from '../lab/check/event.ts';
+import type { Band, PageLeader } from '../lab/check/page/history-page.ts';
+import { readInput } from './input-file.ts';
+import type { Output } from './terminal/terminal.ts';
 
 /** What happened in the cluster while a history was recorded: its faults (`bands`) and leaders. */
 export interface FaultsAndLeaders {

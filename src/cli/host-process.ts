@@ -10,11 +10,11 @@
  * command does.
  */
 import { type ChildProcess, fork } from 'node:child_process';
-import { Preloads } from '../actor/supervisor/preloads.js';
-import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
-import { untilAborted } from '../base/time/call-deadline.js';
-import { builtFile } from '../built-file.js';
-import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.js';
+import { Preloads } from '../actor/supervisor/preloads.ts';
+import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.ts';
+import { untilAborted } from '../base/time/call-deadline.ts';
+import { builtFile } from '../built-file.ts';
+import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.ts';
 
 /** The parameters of the child process, passed as JSON in its first argument. */
 type HostParameters = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {

@@ -3,7 +3,7 @@
  * rejected, because opening a FIFO or reading from a device could block forever.
  */
 import { readFile, stat } from 'node:fs/promises';
-import { decodeText } from '../lab/text/line-reader.js';
+import { decodeText } from '../lab/text/line-reader.ts';
 
 /**
  * Paths of descriptors that this process already has open. These are always allowed, because the

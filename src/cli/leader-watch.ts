@@ -4,11 +4,11 @@
  * history's timeline page can show the leaders.
  */
 
-import { systemClock } from '../base/time/clock.js';
-import type { Cluster } from '../cluster/cluster.js';
-import type { PageLeader } from '../lab/check/page/history-page.js';
-import { LeaderTerms } from '../lab/recording/leader-terms.js';
-import type { ClusterEvent } from '../status/event.js';
+import { systemClock } from '../base/time/clock.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { PageLeader } from '../lab/check/page/history-page.ts';
+import { LeaderTerms } from '../lab/recording/leader-terms.ts';
+import type { ClusterEvent } from '../status/event.ts';
 
 export class LeaderWatch implements Disposable {
   readonly #leaderTerms = new LeaderTerms();

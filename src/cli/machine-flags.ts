@@ -4,9 +4,9 @@
  * application has open. The names are checked against those recorded in the directory.
  */
 import { pathToFileURL } from 'node:url';
-import { optional, optionError, text } from '../base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../base/options/setting.js';
-import type { ClusterOptions } from '../cluster/public-options.js';
+import { optional, optionError, text } from '../base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../base/options/setting.ts';
+import type { ClusterOptions } from '../cluster/public-options.ts';
 
 export type MachineModules = Pick<ClusterOptions, 'machines' | 'stateMachine'>;
 

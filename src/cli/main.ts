@@ -3,11 +3,11 @@
  * Entry point of the `balsa` executable. Sets up signal handling and the terminal, runs the command
  * that the arguments name, and sets the process's exit code.
  */
-import { checkInChild, exitWithParent, isCheckChild } from './check-process.js';
-import { exitCode } from './command.js';
-import { runCommandLine } from './command-line.js';
-import { Interruption } from './terminal/interruption.js';
-import { createTerminal } from './terminal/terminal.js';
+import { checkInChild, exitWithParent, isCheckChild } from './check-process.ts';
+import { exitCode } from './command.ts';
+import { runCommandLine } from './command-line.ts';
+import { Interruption } from './terminal/interruption.ts';
+import { createTerminal } from './terminal/terminal.ts';
 
 const args = process.argv.slice(2);
 // For `balsa check`, exit code 1 means that a history is illegal, so no failure may end with it.

@@ -17,21 +17,21 @@
 
 import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ErrorCode, isRaftError, tryOrUndefined } from '../base/errors.js';
-import { isAddress } from '../base/options/address.js';
-import { optionError, withoutPasswords } from '../base/options/options.js';
-import { sleep, systemClock } from '../base/time/clock.js';
-import { isAddressSpaceLimited } from '../cluster/address-space.js';
-import { Cluster } from '../cluster/cluster.js';
-import { checkDirectoryName } from '../cluster/data-dir-names.js';
-import { homeOf } from '../cluster/directories/layout.js';
+import { type ErrorCode, isRaftError, tryOrUndefined } from '../base/errors.ts';
+import { isAddress } from '../base/options/address.ts';
+import { optionError, withoutPasswords } from '../base/options/options.ts';
+import { sleep, systemClock } from '../base/time/clock.ts';
+import { isAddressSpaceLimited } from '../cluster/address-space.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { checkDirectoryName } from '../cluster/data-dir-names.ts';
+import { homeOf } from '../cluster/directories/layout.ts';
 import {
   clusterIn,
   type StoredCluster,
   storedClusterIn,
-} from '../cluster/directories/stored-cluster.js';
-import { onCopy, resolveStored } from '../cluster/directories/stored-nodes.js';
-import type { ClusterOptions } from '../cluster/public-options.js';
+} from '../cluster/directories/stored-cluster.ts';
+import { onCopy, resolveStored } from '../cluster/directories/stored-nodes.ts';
+import type { ClusterOptions } from '../cluster/public-options.ts';
 import {
   checkUpgrade,
   type Operator,
@@ -39,11 +39,11 @@ import {
   openAsOperator,
   openPrivately,
   rawOptionsOf,
-} from '../cluster/shared/operator.js';
-import { type CopyAtRest, copyAtRest, isNodeFile } from '../storage/directory/directory-copy.js';
-import { hasOtherOwner, otherOwnerError } from '../storage/directory/directory-owner.js';
-import { dataFormat } from '../storage/format.js';
-import { openWithChildHost } from './host-process.js';
+} from '../cluster/shared/operator.ts';
+import { type CopyAtRest, copyAtRest, isNodeFile } from '../storage/directory/directory-copy.ts';
+import { hasOtherOwner, otherOwnerError } from '../storage/directory/directory-owner.ts';
+import { dataFormat } from '../storage/format.ts';
+import { openWithChildHost } from './host-process.ts';
 
 /** How a command intends to use a data directory. See the table at the top of this file. */
 export type DirectoryUse = 'ask' | 'read' | 'hold' | 'write' | 'try';

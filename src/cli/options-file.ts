@@ -1,8 +1,8 @@
 /** Reads `openStore` options from a JSON file, for CLI flags such as `--store-options`. */
 
-import { optionError } from '../base/options/options.js';
-import { parseDocument } from '../lab/text/json-document.js';
-import { readInput } from './input-file.js';
+import { optionError } from '../base/options/options.ts';
+import { parseDocument } from '../lab/text/json-document.ts';
+import { readInput } from './input-file.ts';
 
 /**
  * Returns the object in `file`, or `{}` if no file was named. Rejects with a `RAFT_INVALID_OPTION`

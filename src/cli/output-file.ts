@@ -18,9 +18,9 @@ import {
 } from 'node:fs';
 import { access, constants, mkdir, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { RaftError } from '../base/errors.js';
-import { whenFree } from '../base/system/held-files.js';
-import { codeOf } from '../base/system/system.js';
+import { RaftError } from '../base/errors.ts';
+import { whenFree } from '../base/system/held-files.ts';
+import { codeOf } from '../base/system/system.ts';
 
 /**
  * The first bytes of each kind of output, keyed by the flag or argument that names the file. An

@@ -4,14 +4,14 @@
  * that query such a cluster: `CallLimit` and `hasMajority`.
  */
 
-import { counted } from '../base/format/figures.js';
-import { flag, optionError } from '../base/options/options.js';
-import { type Setting, setting } from '../base/options/setting.js';
-import { type Operator, openAsOperator } from '../cluster/shared/operator.js';
-import { AttachedCluster } from '../lab/live/attached-cluster.js';
-import { hasQuorum } from '../raft/quorum.js';
-import type { MembersView } from '../sharing/socket/operator-messages.js';
-import { openDirectory } from './open-directory.js';
+import { counted } from '../base/format/figures.ts';
+import { flag, optionError } from '../base/options/options.ts';
+import { type Setting, setting } from '../base/options/setting.ts';
+import { type Operator, openAsOperator } from '../cluster/shared/operator.ts';
+import { AttachedCluster } from '../lab/live/attached-cluster.ts';
+import { hasQuorum } from '../raft/quorum.ts';
+import type { MembersView } from '../sharing/socket/operator-messages.ts';
+import { openDirectory } from './open-directory.ts';
 
 /** The timeout and abort signal of each call to the cluster. */
 export interface CallLimit {

@@ -8,15 +8,15 @@
  * write. If no majority responds, `allowStale` permits an export without that guarantee.
  */
 
-import { isRaftError, RaftError } from '../base/errors.js';
-import { sleep, systemClock } from '../base/time/clock.js';
-import { exportThroughGateway } from '../cluster/backups/gateway-export.js';
-import type { Operator } from '../cluster/shared/operator.js';
-import { callGateway } from '../sharing/socket/operator-messages.js';
-import type { NodeStatus } from '../status/status.js';
-import type { BackupDescription } from '../storage/descriptions.js';
-import { type CallLimit, hasMajority } from './running-cluster.js';
-import { rejectIfNewerBackup } from './stale-export.js';
+import { isRaftError, RaftError } from '../base/errors.ts';
+import { sleep, systemClock } from '../base/time/clock.ts';
+import { exportThroughGateway } from '../cluster/backups/gateway-export.ts';
+import type { Operator } from '../cluster/shared/operator.ts';
+import { callGateway } from '../sharing/socket/operator-messages.ts';
+import type { NodeStatus } from '../status/status.ts';
+import type { BackupDescription } from '../storage/descriptions.ts';
+import { type CallLimit, hasMajority } from './running-cluster.ts';
+import { rejectIfNewerBackup } from './stale-export.ts';
 
 export interface ExportTarget extends Pick<BackupDescription, 'codec'> {
   readonly file: string;

@@ -3,9 +3,9 @@
  * acknowledged writes, for example because no majority is available. Such an export requires
  * `--allow-stale`, and must never overwrite a newer backup.
  */
-import { RaftError, tryOrUndefined } from '../base/errors.js';
-import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
-import { BackupReader } from '../storage/snapshot/backup-file.js';
+import { RaftError, tryOrUndefined } from '../base/errors.ts';
+import { readOnlyFileSystem } from '../storage/file-system/file-system.ts';
+import { BackupReader } from '../storage/snapshot/backup-file.ts';
 
 /** Why an export may lack acknowledged writes, and advice on how to get a complete one. */
 export interface Shortfall {

@@ -3,9 +3,9 @@
  * mean …?" as an unknown option of the API, and each error points to the help of its own command.
  */
 import type { Command } from 'commander';
-import { describe, nameAdvice } from '../base/options/options.js';
-import { printableLines } from '../base/runtime/printable.js';
-import type { Output } from './terminal/terminal.js';
+import { describe, nameAdvice } from '../base/options/options.ts';
+import { printableLines } from '../base/runtime/printable.ts';
+import type { Output } from './terminal/terminal.ts';
 
 /** Makes `command` and all its subcommands print their usage errors to `stderr` on one line. */
 export function reportUsageErrors(

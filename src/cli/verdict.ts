@@ -4,16 +4,16 @@
  * others. `runStep` and `worstOf` let a command run several steps and combine their exit codes.
  */
 
-import { counted } from '../base/format/figures.js';
-import { formatValue } from '../lab/check/event.js';
-import type { HistoryResult, KeyResult } from '../lab/check/history-check.js';
-import { fullLabelOf, labelOf } from '../lab/check/label.js';
-import type { Operation } from '../lab/check/operation.js';
-import { historyPage, type PageHistory } from '../lab/check/page/history-page.js';
-import type { Verdict } from '../lab/check/search.js';
-import { exitCode, failureOf } from './command.js';
-import { writeOutput } from './output-file.js';
-import type { Terminal } from './terminal/terminal.js';
+import { counted } from '../base/format/figures.ts';
+import { formatValue } from '../lab/check/event.ts';
+import type { HistoryResult, KeyResult } from '../lab/check/history-check.ts';
+import { fullLabelOf, labelOf } from '../lab/check/label.ts';
+import type { Operation } from '../lab/check/operation.ts';
+import { historyPage, type PageHistory } from '../lab/check/page/history-page.ts';
+import type { Verdict } from '../lab/check/search.ts';
+import { exitCode, failureOf } from './command.ts';
+import { writeOutput } from './output-file.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** A history that was read and checked. */
 export interface CheckedHistory {

@@ -1,7 +1,7 @@
 /** Reads balsa's version from its `package.json`, for `balsa --version` and reports. */
 
 import { readFileSync } from 'node:fs';
-import { builtFile } from '../built-file.js';
+import { builtFile } from '../built-file.ts';
 
 export function version(): string {
   const manifest = JSON.parse(readFileSync(builtFile('../package.json'), 'utf8'));

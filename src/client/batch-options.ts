@@ -7,13 +7,13 @@
  * own resolver, because it can be closed independently.
  */
 
-import type { CheckedCall, ReadCall, Reserve } from '../api/call-options.js';
-import type { Consistency, WriteName } from '../api/store.js';
-import { stopped } from '../api/store-errors.js';
-import type { BatchOptions } from './batches/batch.js';
-import type { Batcher } from './batches/batcher.js';
-import type { CallStart } from './reads/message-reads.js';
-import type { Routes } from './routing/routes.js';
+import type { CheckedCall, ReadCall, Reserve } from '../api/call-options.ts';
+import type { Consistency, WriteName } from '../api/store.ts';
+import { stopped } from '../api/store-errors.ts';
+import type { BatchOptions } from './batches/batch.ts';
+import type { Batcher } from './batches/batcher.ts';
+import type { CallStart } from './reads/message-reads.ts';
+import type { Routes } from './routing/routes.ts';
 
 /** The options of a write. `once` selects a named session and a serial number in it. */
 export interface CommitCall extends CheckedCall, Reserve {

@@ -2,7 +2,7 @@
  * Binds a store client's methods to the client, so that user code can destructure it, as in
  * `({ get, set }) => …`. The testing tools do this before they pass a client to a user's callback.
  */
-import { methodTable } from '../api/method-table.js';
+import { methodTable } from '../api/method-table.ts';
 
 const names = [...Object.keys(methodTable), 'readIndex', 'machine', 'submit', 'query', 'toString'];
 

@@ -5,8 +5,8 @@
  *
  * A _batch_ is a group of calls that the client sends to a node as one request.
  */
-import { type EngineLimits, engineLimits } from '../api/engine-limits.js';
-import { readerLimits } from '../state-machine/reader.js';
+import { type EngineLimits, engineLimits } from '../api/engine-limits.ts';
+import { readerLimits } from '../state-machine/reader.ts';
 
 export interface ClientBounds extends EngineLimits {
   /**

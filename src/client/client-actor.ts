@@ -4,10 +4,10 @@
  * memory. A client of a shared store implements the same interface over the socket to the host, the
  * process that runs the nodes.
  */
-import type { Lane, Refusal } from '../actor/mailbox/link.js';
-import type { Mailbox } from '../actor/mailbox/mailbox.js';
-import type { Silences } from '../actor/silences.js';
-import type { ActorId, Space } from '../actor/space.js';
+import type { Lane, Refusal } from '../actor/mailbox/link.ts';
+import type { Mailbox } from '../actor/mailbox/mailbox.ts';
+import type { Silences } from '../actor/silences.ts';
+import type { ActorId, Space } from '../actor/space.ts';
 
 /**
  * The parts of an actor that a client uses: its id, its inbound mailbox, its links to the nodes,

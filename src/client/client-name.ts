@@ -2,8 +2,8 @@
  * Generates and validates the ids of store clients. Fault injection uses these ids to target a
  * client, as in `cluster.isolate('c5')`.
  */
-import type { MemberTable } from '../base/memory/member-table.js';
-import { type Option, optional } from '../base/options/options.js';
+import type { MemberTable } from '../base/memory/member-table.ts';
+import { type Option, optional } from '../base/options/options.ts';
 
 /**
  * Returns the default id of a client: `c` followed by its actor number, or `client N` if a node

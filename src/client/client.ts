@@ -3,8 +3,8 @@
  * store API, plus access to custom state machines and diagnostic counters. `embedded-client.ts`
  * implements them.
  */
-import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../api/store.js';
-import type { MachineSource, TypedMachineClient } from './typed-machine.js';
+import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../api/store.ts';
+import type { MachineSource, TypedMachineClient } from './typed-machine.ts';
 
 /**
  * A client for the key-value store of a cluster that runs in this process. Each client belongs to

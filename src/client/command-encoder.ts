@@ -5,12 +5,12 @@
  * encode them directly into the batch.
  */
 
-import { type Codec, codecs } from '../api/codec.js';
-import { type KeyOptions, keyBytes } from '../api/key-range.js';
-import type { Key } from '../api/store.js';
-import type { WriteLimits } from '../api/write-limits.js';
-import { isWellFormed } from '../protocol/text.js';
-import { EncodedValue, type Value } from '../protocol/value.js';
+import { type Codec, codecs } from '../api/codec.ts';
+import { type KeyOptions, keyBytes } from '../api/key-range.ts';
+import type { Key } from '../api/store.ts';
+import type { WriteLimits } from '../api/write-limits.ts';
+import { isWellFormed } from '../protocol/text.ts';
+import { EncodedValue, type Value } from '../protocol/value.ts';
 
 /**
  * Returns a key in a form that `BatchWriter` accepts: a well-formed string as it is, anything else

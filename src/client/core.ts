@@ -7,18 +7,18 @@
  * for each caller in a thread, so that each can be closed independently.
  */
 
-import type { EngineOptions } from '../api/client-state.js';
-import { codecs } from '../api/codec.js';
-import { ReadBudget } from '../api/read-budget.js';
-import { nextTick } from '../base/time/clock.js';
-import { StoreReader } from '../state-machine/reader.js';
-import { Batcher } from './batches/batcher.js';
-import { Requests } from './batches/requests.js';
-import { Lapses } from './leases/lapses.js';
-import { MemoryReads } from './reads/memory-reads.js';
-import { Routes } from './routing/routes.js';
-import type { ClientSetup } from './setup.js';
-import { ClientWatches } from './watches/watches.js';
+import type { EngineOptions } from '../api/client-state.ts';
+import { codecs } from '../api/codec.ts';
+import { ReadBudget } from '../api/read-budget.ts';
+import { nextTick } from '../base/time/clock.ts';
+import { StoreReader } from '../state-machine/reader.ts';
+import { Batcher } from './batches/batcher.ts';
+import { Requests } from './batches/requests.ts';
+import { Lapses } from './leases/lapses.ts';
+import { MemoryReads } from './reads/memory-reads.ts';
+import { Routes } from './routing/routes.ts';
+import type { ClientSetup } from './setup.ts';
+import { ClientWatches } from './watches/watches.ts';
 
 /** The maximum number of checks, and separately of writes, in one atomic write. */
 const operationsMax = 1_024;

@@ -7,12 +7,12 @@
  * in a batch fail together.
  */
 
-import { type ErrorCode, isRaftError, RaftError, unpackError } from '../base/errors.js';
-import { mustBeSynchronous, storedPromiseResult } from '../protocol/synchronous.js';
-import { onceSizingAdvice } from '../state-machine/once-sizing.js';
-import type { AttemptFailure, Batch } from './batches/batch.js';
-import type { NodeFailure } from './routing/failure-board.js';
-import type { Routing } from './routing/routing.js';
+import { type ErrorCode, isRaftError, RaftError, unpackError } from '../base/errors.ts';
+import { mustBeSynchronous, storedPromiseResult } from '../protocol/synchronous.ts';
+import { onceSizingAdvice } from '../state-machine/once-sizing.ts';
+import type { AttemptFailure, Batch } from './batches/batch.ts';
+import type { NodeFailure } from './routing/failure-board.ts';
+import type { Routing } from './routing/routing.ts';
 
 type NoSpace = 'disk-full' | 'memory-full';
 

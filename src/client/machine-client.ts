@@ -4,23 +4,23 @@
  * store. These calls travel in the same batches as ordinary writes and reads.
  */
 
-import { refuseInTransaction } from '../api/call-context.js';
-import { isOnceKey, type WriteCall } from '../api/call-options.js';
-import { codecs } from '../api/codec.js';
-import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
-import { rejectSoon } from '../api/store-errors.js';
-import { IdempotentCall } from '../api/writes/once.js';
-import { RaftError } from '../base/errors.js';
-import { describe, nameAdvice, optionError } from '../base/options/options.js';
-import { op } from '../protocol/command.js';
-import { EncodedValue, type Value } from '../protocol/value.js';
-import type { CommitCall } from './batch-options.js';
-import type { BatchOptions, CommandResponse } from './batches/batch.js';
-import { submitResultOf } from './batches/machine-results.js';
-import type { MachineClient } from './client.js';
-import type { ClientCore } from './core.js';
-import { idempotentCommand } from './writes/idempotent-command.js';
-import { identityOfCommand } from './writes/identity.js';
+import { refuseInTransaction } from '../api/call-context.ts';
+import { isOnceKey, type WriteCall } from '../api/call-options.ts';
+import { codecs } from '../api/codec.ts';
+import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.ts';
+import { rejectSoon } from '../api/store-errors.ts';
+import { IdempotentCall } from '../api/writes/once.ts';
+import { RaftError } from '../base/errors.ts';
+import { describe, nameAdvice, optionError } from '../base/options/options.ts';
+import { op } from '../protocol/command.ts';
+import { EncodedValue, type Value } from '../protocol/value.ts';
+import type { CommitCall } from './batch-options.ts';
+import type { BatchOptions, CommandResponse } from './batches/batch.ts';
+import { submitResultOf } from './batches/machine-results.ts';
+import type { MachineClient } from './client.ts';
+import type { ClientCore } from './core.ts';
+import { idempotentCommand } from './writes/idempotent-command.ts';
+import { identityOfCommand } from './writes/identity.ts';
 
 /**
  * What a `MachineClient` needs from the store client that owns it. `writeOptions` and

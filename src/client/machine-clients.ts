@@ -5,13 +5,13 @@
  * it for later calls.
  */
 
-import type { MethodOptions } from '../api/method-options.js';
-import { checkOption } from '../base/options/options.js';
-import type { BatchOptionsResolver } from './batch-options.js';
-import type { MachineClient } from './client.js';
-import type { ClientCore } from './core.js';
-import { machineClient, noMachine } from './machine-client.js';
-import type { WallClockWatch } from './wall-clock.js';
+import type { MethodOptions } from '../api/method-options.ts';
+import { checkOption } from '../base/options/options.ts';
+import type { BatchOptionsResolver } from './batch-options.ts';
+import type { MachineClient } from './client.ts';
+import type { ClientCore } from './core.ts';
+import { machineClient, noMachine } from './machine-client.ts';
+import type { WallClockWatch } from './wall-clock.ts';
 
 export interface MachineClientsParts {
   /** The handle of the store client that owns the machine clients. */

@@ -11,9 +11,9 @@
  * gives every caller its own handle to that client.
  */
 import { type BroadcastChannel, threadId } from 'node:worker_threads';
-import { Space, supervisorId } from '../actor/space.js';
-import type { Value } from '../api/store.js';
-import { isRaftError } from '../base/errors.js';
+import { Space, supervisorId } from '../actor/space.ts';
+import type { Value } from '../api/store.ts';
+import { isRaftError } from '../base/errors.ts';
 import {
   checkOption,
   flag,
@@ -23,15 +23,15 @@ import {
   optionError,
   protective,
   text,
-} from '../base/options/options.js';
-import { openBroadcastChannel } from '../base/runtime/engine.js';
-import { runningStore, simulatedStore } from '../base/runtime/simulated.js';
-import { timeoutClock } from '../base/time/clock.js';
-import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../base/time/waiting.js';
-import type { Client } from './client.js';
-import { clientIdOption } from './client-name.js';
-import { EmbeddedClient } from './embedded-client.js';
-import { type ClientPort, openClient, portOption } from './port.js';
+} from '../base/options/options.ts';
+import { openBroadcastChannel } from '../base/runtime/engine.ts';
+import { runningStore, simulatedStore } from '../base/runtime/simulated.ts';
+import { timeoutClock } from '../base/time/clock.ts';
+import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../base/time/waiting.ts';
+import type { Client } from './client.ts';
+import { clientIdOption } from './client-name.ts';
+import { EmbeddedClient } from './embedded-client.ts';
+import { type ClientPort, openClient, portOption } from './port.ts';
 
 /** The options of `connect`: which cluster to connect to, and how long to wait for it to exist. */
 export interface ConnectOptions extends WaitOptions {

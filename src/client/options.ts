@@ -3,9 +3,9 @@
  * their defaults and validation. A _batch_ is a group of calls that the client sends as one
  * request.
  */
-import { clientLimits } from '../api/client-limits.js';
-import { type CodecName, codecOption } from '../api/codec.js';
-import { checkOptions, integer, type Option, type OptionTable } from '../base/options/options.js';
+import { clientLimits } from '../api/client-limits.ts';
+import { type CodecName, codecOption } from '../api/codec.ts';
+import { checkOptions, integer, type Option, type OptionTable } from '../base/options/options.ts';
 
 /**
  * The options of a client. All have defaults, and a cluster passes its own limits to its clients.

@@ -9,19 +9,19 @@
  * thread. An `EmbeddedClient` then runs on that mailbox.
  */
 
-import { type GuestPort, openGuest } from '../actor/guest.js';
-import { bugError, isRaftError } from '../base/errors.js';
-import { MemberTable } from '../base/memory/member-table.js';
-import { SizeBoard } from '../base/memory/size-board.js';
-import { type Filled, flag, type Option, type OptionTable } from '../base/options/options.js';
-import { sleep, timeoutClock, wallClockMs } from '../base/time/clock.js';
-import { joinBudget, type SharedBudget } from './batches/call-board.js';
-import { EmbeddedClient } from './embedded-client.js';
-import type { ClientOptions } from './options.js';
-import { resendMs } from './options.js';
-import { type FeedRecord, MemoryFeed } from './reads/memory-feed.js';
-import { FailureBoard } from './routing/failure-board.js';
-import type { ClientSetup } from './setup.js';
+import { type GuestPort, openGuest } from '../actor/guest.ts';
+import { bugError, isRaftError } from '../base/errors.ts';
+import { MemberTable } from '../base/memory/member-table.ts';
+import { SizeBoard } from '../base/memory/size-board.ts';
+import { type Filled, flag, type Option, type OptionTable } from '../base/options/options.ts';
+import { sleep, timeoutClock, wallClockMs } from '../base/time/clock.ts';
+import { joinBudget, type SharedBudget } from './batches/call-board.ts';
+import { EmbeddedClient } from './embedded-client.ts';
+import type { ClientOptions } from './options.ts';
+import { resendMs } from './options.ts';
+import { type FeedRecord, MemoryFeed } from './reads/memory-feed.ts';
+import { FailureBoard } from './routing/failure-board.ts';
+import type { ClientSetup } from './setup.ts';
 
 /**
  * The connection details of a cluster, as returned by `cluster.port()`. Send this object to a

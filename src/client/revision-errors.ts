@@ -3,9 +3,9 @@
  * whole store), such as a read of the past or `compact`. A node reports an unavailable revision as
  * an outcome code in its response, and these functions turn that code into an error.
  */
-import { compacted, futureRevision } from '../api/store-errors.js';
-import { outcome } from '../protocol/outcome.js';
-import { DecodedResponse } from './batches/responses.js';
+import { compacted, futureRevision } from '../api/store-errors.ts';
+import { outcome } from '../protocol/outcome.ts';
+import { DecodedResponse } from './batches/responses.ts';
 
 /** Throws if the response says that `revision` has been compacted away or does not exist yet. */
 export function throwIfRevisionUnavailable(

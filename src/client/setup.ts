@@ -5,18 +5,18 @@
  * tests.
  */
 
-import type { CallBudget } from '../api/call-budget.js';
-import type { EngineOptions } from '../api/client-state.js';
-import type { CodecName } from '../api/codec.js';
-import type { MemberTable } from '../base/memory/member-table.js';
-import type { SizeBoard } from '../base/memory/size-board.js';
-import type { Refable } from '../base/runtime/keep-alive.js';
-import type { Clock } from '../base/time/clock.js';
-import type { Memories, StoreReader } from '../state-machine/reader.js';
-import type { ClientBounds } from './bounds.js';
-import type { ClientActor } from './client-actor.js';
-import type { ClientOptions } from './options.js';
-import type { FailureBoard } from './routing/failure-board.js';
+import type { CallBudget } from '../api/call-budget.ts';
+import type { EngineOptions } from '../api/client-state.ts';
+import type { CodecName } from '../api/codec.ts';
+import type { MemberTable } from '../base/memory/member-table.ts';
+import type { SizeBoard } from '../base/memory/size-board.ts';
+import type { Refable } from '../base/runtime/keep-alive.ts';
+import type { Clock } from '../base/time/clock.ts';
+import type { Memories, StoreReader } from '../state-machine/reader.ts';
+import type { ClientBounds } from './bounds.ts';
+import type { ClientActor } from './client-actor.ts';
+import type { ClientOptions } from './options.ts';
+import type { FailureBoard } from './routing/failure-board.ts';
 
 /**
  * The additional dependencies of a _peer_, a client of a store that several processes share. The

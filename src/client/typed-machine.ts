@@ -4,8 +4,8 @@
  * of the client's `submit` and `query` from the state machine's `apply` and `query` methods,
  * including each overload. This file has no run-time code.
  */
-import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
-import type { Machine, MachineFactory } from '../protocol/custom-machine.js';
+import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.ts';
+import type { Machine, MachineFactory } from '../protocol/custom-machine.ts';
 
 /**
  * A type that describes a custom state machine, for use in `client.machine<Source>()`. TypeScript

@@ -8,9 +8,9 @@
  * changes.
  */
 
-import type { Clock, Timer } from '../base/time/clock.js';
-import { op } from '../protocol/command.js';
-import type { ClientCore } from './core.js';
+import type { Clock, Timer } from '../base/time/clock.ts';
+import { op } from '../protocol/command.ts';
+import type { ClientCore } from './core.ts';
 
 /** Smaller changes of the offset are not treated as a jump. */
 const jumpMsMin = 20;

@@ -6,11 +6,11 @@
  * In that case nodes reserve only what their options require, and the default size limits are
  * lowered until they fit (`default-limits.ts`).
  */
-import { collector } from '../base/memory/collection.js';
-import { addressSpaceLeft, noAddressSpace } from '../base/memory/lazy-memory.js';
-import { memoryBytesFor, snapshotBytesFor, withReserve } from '../state-machine/capacity.js';
-import { memoryBytesMax } from '../state-machine/memory/memory.js';
-import { type Sizes, storeBytesMin, unconstrainedStoreBytes } from './memory-limit.js';
+import { collector } from '../base/memory/collection.ts';
+import { addressSpaceLeft, noAddressSpace } from '../base/memory/lazy-memory.ts';
+import { memoryBytesFor, snapshotBytesFor, withReserve } from '../state-machine/capacity.ts';
+import { memoryBytesMax } from '../state-machine/memory/memory.ts';
+import { type Sizes, storeBytesMin, unconstrainedStoreBytes } from './memory-limit.ts';
 
 const mebi = 2 ** 20;
 /** V8 normally reserves 512 MiB for each thread's code, but a node needs only a few MiB. */

@@ -12,61 +12,61 @@
  * `CorruptionMonitor` and `NodeFailures`, and emits the resulting `ClusterEvent`s.
  */
 
-import type { Host } from '../actor/host.js';
-import type { Delivered } from '../actor/messages/messenger.js';
-import type { ChildSpec } from '../actor/supervisor/child-spec.js';
-import type { Inheritance } from '../actor/supervisor/preloads.js';
-import { Supervisor } from '../actor/supervisor/supervisor.js';
-import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
-import type { CodecName } from '../api/codec.js';
-import { packError, RaftError } from '../base/errors.js';
-import { startsOf } from '../base/memory/member-table.js';
-import { checkOptions } from '../base/options/options.js';
-import { EventHub } from '../base/runtime/events.js';
-import { atExit } from '../base/runtime/exit.js';
-import { allSettled } from '../base/runtime/promises.js';
-import { type Clock, systemClock, wallClockMs } from '../base/time/clock.js';
-import { shareBudget } from '../client/batches/call-board.js';
-import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
-import { wallClockOffset } from '../client/wall-clock.js';
-import type { NodeId } from '../raft/index.js';
-import type { Gauges } from '../replica/gauges.js';
-import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
-import type { NodeNotice } from '../replica/node/node-notices.js';
-import { createRunningCode } from '../replica/node/running-code.js';
-import type { Access } from '../sharing/gateway/startup-record.js';
-import { type ClusterEvent, eventKinds } from '../status/event.js';
-import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
-import { restoreCluster } from './backups/restore.js';
-import { saveBeforeClose } from './closing-snapshots.js';
-import { CorruptionMonitor } from './corruption-monitor.js';
-import { directoryOptionsOf } from './directories/directory-options.js';
-import { type LogCapacity, logCapacityOf } from './directories/log-capacity.js';
-import { NodeDirectories } from './directories/node-directories.js';
-import { withStoredCodec } from './directories/stored-codec.js';
-import { storedMembershipRecord } from './directories/stored-membership.js';
-import { Elections } from './elections.js';
-import { NetworkFaults } from './faults/network-faults.js';
-import { GatewayThread } from './gateway-thread.js';
-import { bulkBytesOf } from './inflight-window.js';
-import { handleLostClaim } from './lost-claim.js';
-import { probeMachines } from './machine-inputs.js';
-import { ClusterMembers, type MemberNode } from './members.js';
-import type { ReportedMembership } from './membership/member-list.js';
-import { NodeFailures } from './node-failures.js';
-import { inheritanceOf } from './node-preloads.js';
+import type { Host } from '../actor/host.ts';
+import type { Delivered } from '../actor/messages/messenger.ts';
+import type { ChildSpec } from '../actor/supervisor/child-spec.ts';
+import type { Inheritance } from '../actor/supervisor/preloads.ts';
+import { Supervisor } from '../actor/supervisor/supervisor.ts';
+import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.ts';
+import type { CodecName } from '../api/codec.ts';
+import { packError, RaftError } from '../base/errors.ts';
+import { startsOf } from '../base/memory/member-table.ts';
+import { checkOptions } from '../base/options/options.ts';
+import { EventHub } from '../base/runtime/events.ts';
+import { atExit } from '../base/runtime/exit.ts';
+import { allSettled } from '../base/runtime/promises.ts';
+import { type Clock, systemClock, wallClockMs } from '../base/time/clock.ts';
+import { shareBudget } from '../client/batches/call-board.ts';
+import { type ClientPort, type PortOptions, portOptions } from '../client/port.ts';
+import { wallClockOffset } from '../client/wall-clock.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { Gauges } from '../replica/gauges.ts';
+import { prepareInputLogs } from '../replica/input-log/input-log-file.ts';
+import type { NodeNotice } from '../replica/node/node-notices.ts';
+import { createRunningCode } from '../replica/node/running-code.ts';
+import type { Access } from '../sharing/gateway/startup-record.ts';
+import { type ClusterEvent, eventKinds } from '../status/event.ts';
+import { assertSyncAllowed } from '../storage/directory/directory-lock.ts';
+import { restoreCluster } from './backups/restore.ts';
+import { saveBeforeClose } from './closing-snapshots.ts';
+import { CorruptionMonitor } from './corruption-monitor.ts';
+import { directoryOptionsOf } from './directories/directory-options.ts';
+import { type LogCapacity, logCapacityOf } from './directories/log-capacity.ts';
+import { NodeDirectories } from './directories/node-directories.ts';
+import { withStoredCodec } from './directories/stored-codec.ts';
+import { storedMembershipRecord } from './directories/stored-membership.ts';
+import { Elections } from './elections.ts';
+import { NetworkFaults } from './faults/network-faults.ts';
+import { GatewayThread } from './gateway-thread.ts';
+import { bulkBytesOf } from './inflight-window.ts';
+import { handleLostClaim } from './lost-claim.ts';
+import { probeMachines } from './machine-inputs.ts';
+import { ClusterMembers, type MemberNode } from './members.ts';
+import type { ReportedMembership } from './membership/member-list.ts';
+import { NodeFailures } from './node-failures.ts';
+import { inheritanceOf } from './node-preloads.ts';
 import {
   runsMachines,
   type SharedParts,
   serialWindowOf,
   specOf,
   startsEmpty,
-} from './node-spec.js';
-import { createHostThreads, nodeScriptUrlOf, startNodes } from './node-threads.js';
-import { OnceWarning } from './once-warning.js';
-import type { ResolvedOptions } from './options.js';
-import { waitForReplay } from './replay-wait.js';
-import { stopThreadsForExit } from './stop-on-exit.js';
+} from './node-spec.ts';
+import { createHostThreads, nodeScriptUrlOf, startNodes } from './node-threads.ts';
+import { OnceWarning } from './once-warning.ts';
+import type { ResolvedOptions } from './options.ts';
+import { waitForReplay } from './replay-wait.ts';
+import { stopThreadsForExit } from './stop-on-exit.ts';
 
 /**
  * The number of actor ids. An actor is a participant with a mailbox in shared memory: each node,

@@ -12,12 +12,12 @@
  * 3. If all nodes responded, each is told the index that all of them have committed, so that it can
  *    drop the files that no node needs any more.
  */
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { allSettled } from '../base/runtime/promises.js';
-import type { NodeCall, NodeCallResult, NodeCalls } from '../replica/node/node-calls.js';
-import { savingMsMax } from '../replica/node/saving-limit.js';
-import type { ClusterMembers } from './members.js';
-import type { ResolvedOptions } from './options.js';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import { allSettled } from '../base/runtime/promises.ts';
+import type { NodeCall, NodeCallResult, NodeCalls } from '../replica/node/node-calls.ts';
+import { savingMsMax } from '../replica/node/saving-limit.ts';
+import type { ClusterMembers } from './members.ts';
+import type { ResolvedOptions } from './options.ts';
 
 interface ClosingCluster {
   readonly supervisor: Supervisor;

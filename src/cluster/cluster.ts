@@ -22,23 +22,23 @@
  */
 
 import { inspect } from 'node:util';
-import type { LeaseId, Store } from '../api/store.js';
-import { callback, checkOption } from '../base/options/options.js';
-import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.js';
-import { holdThread } from '../base/runtime/keep-alive.js';
-import type { WaitOptions } from '../base/time/waiting.js';
-import type { Client } from '../client/client.js';
-import type { EmbeddedClient } from '../client/embedded-client.js';
-import { openClusters } from '../client/open-clusters.js';
-import type { ClientPort, PortOptions } from '../client/port.js';
-import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
-import type { PartitionShape } from '../network/partition.js';
-import type { LinkOptions, Rule } from '../network/rule.js';
-import type { Selector } from '../network/selector.js';
-import type { NodeId } from '../raft/index.js';
-import type { Access } from '../sharing/gateway/startup-record.js';
-import type { ClusterEvent } from '../status/event.js';
-import type { HeldMessage, SeenMessage } from '../status/network-status.js';
+import type { LeaseId, Store } from '../api/store.ts';
+import { callback, checkOption } from '../base/options/options.ts';
+import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.ts';
+import { holdThread } from '../base/runtime/keep-alive.ts';
+import type { WaitOptions } from '../base/time/waiting.ts';
+import type { Client } from '../client/client.ts';
+import type { EmbeddedClient } from '../client/embedded-client.ts';
+import { openClusters } from '../client/open-clusters.ts';
+import type { ClientPort, PortOptions } from '../client/port.ts';
+import type { PartitionOptions, ReleaseOptions } from '../network/installed.ts';
+import type { PartitionShape } from '../network/partition.ts';
+import type { LinkOptions, Rule } from '../network/rule.ts';
+import type { Selector } from '../network/selector.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { Access } from '../sharing/gateway/startup-record.ts';
+import type { ClusterEvent } from '../status/event.ts';
+import type { HeldMessage, SeenMessage } from '../status/network-status.ts';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -46,32 +46,32 @@ import type {
   LinkTraffic,
   LogTail,
   TurnReport,
-} from '../status/status.js';
-import type { Assembly } from './assembly.js';
+} from '../status/status.ts';
+import type { Assembly } from './assembly.ts';
 import {
   type BackupOptions,
   type BackupParts,
   type ExportedSnapshot,
   exportFromNode,
   exportSnapshot,
-} from './backups/backup.js';
-import type { EmbeddedStore } from './embedded-store.js';
-import type { OrClient, WithClients } from './faults/client-objects.js';
-import type { DiskFaults } from './faults/disk-faults.js';
-import type { FaultMethods } from './faults/fault-methods.js';
-import { endLeases } from './faults/lease-revocation.js';
-import type { Fault, InjectedMessage } from './faults/network-faults.js';
-import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
-import type { SlowMotionOptions } from './faults/slow-motion.js';
-import { transferLeadership } from './leadership-transfer.js';
-import type { MembershipMethods } from './membership/membership-methods.js';
-import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.js';
-import type { ObservationMethods } from './observation-methods.js';
-import type { ClusterObserver } from './observer.js';
-import { type ClusterParts, type Listing, startParts } from './opening.js';
-import { OperatorFaults } from './operators/operator-faults.js';
-import type { ResolvedOptions } from './options.js';
-import { type LeaderOptions, Waits } from './waits.js';
+} from './backups/backup.ts';
+import type { EmbeddedStore } from './embedded-store.ts';
+import type { OrClient, WithClients } from './faults/client-objects.ts';
+import type { DiskFaults } from './faults/disk-faults.ts';
+import type { FaultMethods } from './faults/fault-methods.ts';
+import { endLeases } from './faults/lease-revocation.ts';
+import type { Fault, InjectedMessage } from './faults/network-faults.ts';
+import { type CrashOptions, NodeFaults } from './faults/node-faults.ts';
+import type { SlowMotionOptions } from './faults/slow-motion.ts';
+import { transferLeadership } from './leadership-transfer.ts';
+import type { MembershipMethods } from './membership/membership-methods.ts';
+import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.ts';
+import type { ObservationMethods } from './observation-methods.ts';
+import type { ClusterObserver } from './observer.ts';
+import { type ClusterParts, type Listing, startParts } from './opening.ts';
+import { OperatorFaults } from './operators/operator-faults.ts';
+import type { ResolvedOptions } from './options.ts';
+import { type LeaderOptions, Waits } from './waits.ts';
 
 /**
  * A running Raft cluster, with methods to use, inspect and reconfigure its store.

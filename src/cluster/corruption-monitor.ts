@@ -11,19 +11,19 @@
  *
  * Both cases emit a `node-diverged` event.
  */
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { RaftError } from '../base/errors.js';
-import { systemClock } from '../base/time/clock.js';
-import type { NodeId } from '../raft/index.js';
-import { DigestTally } from '../replica/corruption/digest-tally.js';
-import type { DigestNotice } from '../replica/node/node-notices.js';
-import type { ReplicaLimits } from '../replica/replica-options.js';
-import { MemoryView } from '../state-machine/memory/memory.js';
-import { withdrawState } from '../state-machine/memory/published.js';
-import type { ClusterEvent } from '../status/event.js';
-import { divergedError, withRepairAdvice } from '../storage/storage-error.js';
-import type { NodeDirectories } from './directories/node-directories.js';
-import type { ClusterMembers, MemberNode } from './members.js';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import { RaftError } from '../base/errors.ts';
+import { systemClock } from '../base/time/clock.ts';
+import type { NodeId } from '../raft/index.ts';
+import { DigestTally } from '../replica/corruption/digest-tally.ts';
+import type { DigestNotice } from '../replica/node/node-notices.ts';
+import type { ReplicaLimits } from '../replica/replica-options.ts';
+import { MemoryView } from '../state-machine/memory/memory.ts';
+import { withdrawState } from '../state-machine/memory/published.ts';
+import type { ClusterEvent } from '../status/event.ts';
+import { divergedError, withRepairAdvice } from '../storage/storage-error.ts';
+import type { NodeDirectories } from './directories/node-directories.ts';
+import type { ClusterMembers, MemberNode } from './members.ts';
 
 interface MonitoredCluster {
   readonly members: ClusterMembers;

@@ -6,14 +6,14 @@
  * instead.
  */
 
-import { copyOptions, undefinedValue } from '../base/options/options.js';
-import { newCluster, simulatedStore } from '../base/runtime/simulated.js';
-import { Cluster } from './cluster.js';
-import { withoutMemoryName } from './data-dir-names.js';
-import { openWith } from './opening.js';
-import { clusterOptions } from './options.js';
-import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './other-processes.js';
-import type { ClusterOptions } from './public-options.js';
+import { copyOptions, undefinedValue } from '../base/options/options.ts';
+import { newCluster, simulatedStore } from '../base/runtime/simulated.ts';
+import { Cluster } from './cluster.ts';
+import { withoutMemoryName } from './data-dir-names.ts';
+import { openWith } from './opening.ts';
+import { clusterOptions } from './options.ts';
+import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './other-processes.ts';
+import type { ClusterOptions } from './public-options.ts';
 
 /**
  * Starts a cluster, and resolves when all of its nodes are running. The first leader is elected

@@ -5,9 +5,9 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { tryOrUndefined } from '../base/errors.js';
-import { describe, optionError } from '../base/options/options.js';
-import type { ClusterOptions } from './public-options.js';
+import { tryOrUndefined } from '../base/errors.ts';
+import { describe, optionError } from '../base/options/options.ts';
+import type { ClusterOptions } from './public-options.ts';
 
 export const inMemory = ':memory:';
 

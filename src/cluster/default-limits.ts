@@ -7,10 +7,10 @@
  * explicitly are never changed.
  */
 
-import { usableMemoryBytes } from '../base/memory/process-limit.js';
-import type { Omissible } from '../base/options/options.js';
-import { fitToAddressSpace } from './address-space.js';
-import { callBytesOf, type Limits, logBudgetOf, type Sizes, storeBytesOf } from './memory-limit.js';
+import { usableMemoryBytes } from '../base/memory/process-limit.ts';
+import type { Omissible } from '../base/options/options.ts';
+import { fitToAddressSpace } from './address-space.ts';
+import { callBytesOf, type Limits, logBudgetOf, type Sizes, storeBytesOf } from './memory-limit.ts';
 
 /** Upper limits for the defaults, in bytes. An absent field means no limit. */
 interface Ceilings {

@@ -8,15 +8,15 @@
  * instead of waiting for an election timeout. The first election after a cluster is reopened is
  * triggered in the same way.
  */
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { systemClock } from '../base/time/clock.js';
-import { isVoter } from '../raft/configuration.js';
-import type { NodeId } from '../raft/index.js';
-import { failoverCandidate } from '../replica/failover.js';
-import type { LeadershipNotice } from '../replica/node/node-notices.js';
-import type { ClusterEvent } from '../status/event.js';
-import type { ClusterMembers } from './members.js';
-import type { NodeFailures } from './node-failures.js';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import { systemClock } from '../base/time/clock.ts';
+import { isVoter } from '../raft/configuration.ts';
+import type { NodeId } from '../raft/index.ts';
+import { failoverCandidate } from '../replica/failover.ts';
+import type { LeadershipNotice } from '../replica/node/node-notices.ts';
+import type { ClusterEvent } from '../status/event.ts';
+import type { ClusterMembers } from './members.ts';
+import type { NodeFailures } from './node-failures.ts';
 
 /** The parts of `Assembly` that `Elections` uses. */
 interface ElectionParts {

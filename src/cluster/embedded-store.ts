@@ -2,15 +2,15 @@
  * The type that `openStore` returns for an embedded store. `Cluster` implements it for a store that
  * one process owns, and `SharedClient` for a store that several processes share.
  */
-import type { Store, Value } from '../api/store.js';
-import type { EventOf, Listener, OnceOptions } from '../base/runtime/events.js';
-import type { Client } from '../client/client.js';
-import type { NodeId } from '../raft/index.js';
-import type { ClusterEvent } from '../status/event.js';
-import type { SharedEvent } from '../status/shared-event.js';
-import type { ClusterMetrics, ClusterStatus } from '../status/status.js';
-import type { BackupOptions, ExportedSnapshot } from './backups/backup.js';
-import type { ReplaceNodeOptions } from './membership/options.js';
+import type { Store, Value } from '../api/store.ts';
+import type { EventOf, Listener, OnceOptions } from '../base/runtime/events.ts';
+import type { Client } from '../client/client.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { ClusterEvent } from '../status/event.ts';
+import type { SharedEvent } from '../status/shared-event.ts';
+import type { ClusterMetrics, ClusterStatus } from '../status/status.ts';
+import type { BackupOptions, ExportedSnapshot } from './backups/backup.ts';
+import type { ReplaceNodeOptions } from './membership/options.ts';
 
 /**
  * A store whose Raft nodes balsa runs itself: in memory, in a data directory, or shared by several

@@ -11,32 +11,32 @@
  * this one crashed.
  */
 
-import type { Child } from '../actor/supervisor/child.js';
-import type { Inheritance } from '../actor/supervisor/preloads.js';
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { isRaftError } from '../base/errors.js';
-import type { MemberRow } from '../base/memory/member-table.js';
-import { wallClockMs } from '../base/time/clock.js';
-import type { NodeId } from '../raft/index.js';
-import type { NodeRecord } from '../replica/node/node-record.js';
-import { allocateTimeline, RevisionTimeline } from '../replica/node/revision-timeline.js';
+import type { Child } from '../actor/supervisor/child.ts';
+import type { Inheritance } from '../actor/supervisor/preloads.ts';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import { isRaftError } from '../base/errors.ts';
+import type { MemberRow } from '../base/memory/member-table.ts';
+import { wallClockMs } from '../base/time/clock.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { NodeRecord } from '../replica/node/node-record.ts';
+import { allocateTimeline, RevisionTimeline } from '../replica/node/revision-timeline.ts';
 import type {
   Access,
   GatewayNode,
   GatewayNodes,
   GatewayRecord,
-} from '../sharing/gateway/startup-record.js';
-import { cleanFolder } from '../sharing/peer/leftovers.js';
-import type { Settings } from '../sharing/socket/notices.js';
-import type { HostRun } from '../sharing/socket/presence.js';
-import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
-import type { EndedRun } from '../state-machine/state.js';
-import type { ClusterEvent } from '../status/event.js';
-import { threadLimits } from './address-space.js';
-import type { ClusterMembers, MemberNode } from './members.js';
-import type { ResolvedOptions } from './options.js';
-import { thisProcess } from './this-process.js';
-import { threadUrl } from './thread-source.js';
+} from '../sharing/gateway/startup-record.ts';
+import { cleanFolder } from '../sharing/peer/leftovers.ts';
+import type { Settings } from '../sharing/socket/notices.ts';
+import type { HostRun } from '../sharing/socket/presence.ts';
+import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.ts';
+import type { EndedRun } from '../state-machine/state.ts';
+import type { ClusterEvent } from '../status/event.ts';
+import { threadLimits } from './address-space.ts';
+import type { ClusterMembers, MemberNode } from './members.ts';
+import type { ResolvedOptions } from './options.ts';
+import { thisProcess } from './this-process.ts';
+import { threadUrl } from './thread-source.ts';
 
 export interface GatewayParts {
   readonly supervisor: Supervisor;

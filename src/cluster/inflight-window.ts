@@ -6,7 +6,7 @@
  * Nodes exchange entries through a ring buffer in shared memory, and everything in flight must fit
  * into it. The size of that ring, and so both limits, follow from `entryBytesMax`.
  */
-import { integer, type Option } from '../base/options/options.js';
+import { integer, type Option } from '../base/options/options.ts';
 
 interface EntryLimit {
   readonly entryBytesMax: number;

@@ -5,16 +5,16 @@
  * timeout. To delay writes only once, this code waits until the target has caught up, and then
  * makes a single attempt. It tries again only if a third node has become the leader.
  */
-import { isRaftError, RaftError } from '../base/errors.js';
-import { checkOptions, describe, optionError } from '../base/options/options.js';
-import { CallDeadline } from '../base/time/call-deadline.js';
-import { sleep } from '../base/time/clock.js';
-import { timedOut, type WaitOptions, waitOptions } from '../base/time/waiting.js';
-import type { NodeId, TransferResult } from '../raft/index.js';
-import type { NodeStatus } from '../status/status.js';
-import type { Assembly } from './assembly.js';
-import type { ClusterObserver } from './observer.js';
-import type { Waits } from './waits.js';
+import { isRaftError, RaftError } from '../base/errors.ts';
+import { checkOptions, describe, optionError } from '../base/options/options.ts';
+import { CallDeadline } from '../base/time/call-deadline.ts';
+import { sleep } from '../base/time/clock.ts';
+import { timedOut, type WaitOptions, waitOptions } from '../base/time/waiting.ts';
+import type { NodeId, TransferResult } from '../raft/index.ts';
+import type { NodeStatus } from '../status/status.ts';
+import type { Assembly } from './assembly.ts';
+import type { ClusterObserver } from './observer.ts';
+import type { Waits } from './waits.ts';
 
 interface TransferParts {
   readonly assembly: Assembly;

@@ -8,11 +8,11 @@
  * memory stays readable after a node has stopped. If the other process elected a new leader, such
  * reads would be stale. The node is therefore also withdrawn from that majority.
  */
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import type { NodeId } from '../raft/index.js';
-import { MemoryView } from '../state-machine/memory/memory.js';
-import { forfeitPromise } from '../state-machine/memory/published.js';
-import type { ClusterMembers } from './members.js';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import type { NodeId } from '../raft/index.ts';
+import { MemoryView } from '../state-machine/memory/memory.ts';
+import { forfeitPromise } from '../state-machine/memory/published.ts';
+import type { ClusterMembers } from './members.ts';
 
 interface Owner {
   readonly supervisor: Supervisor;

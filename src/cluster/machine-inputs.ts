@@ -2,12 +2,12 @@
  * Finds the inputs of the custom state machines (`replica/node/machine-probe.ts`) once for all nodes
  * that start when the cluster opens.
  */
-import type { Inheritance } from '../actor/supervisor/preloads.js';
-import { isTrial } from '../actor/supervisor/trial-thread.js';
-import { codeOf } from '../replica/node/machine-identity.js';
-import { type MachineInputs, probeMachine } from '../replica/node/machine-probe.js';
-import { runsMachines } from './node-spec.js';
-import type { ResolvedOptions } from './options.js';
+import type { Inheritance } from '../actor/supervisor/preloads.ts';
+import { isTrial } from '../actor/supervisor/trial-thread.ts';
+import { codeOf } from '../replica/node/machine-identity.ts';
+import { type MachineInputs, probeMachine } from '../replica/node/machine-probe.ts';
+import { runsMachines } from './node-spec.ts';
+import type { ResolvedOptions } from './options.ts';
 
 /** The inputs by module URL. They are missing for a module that no new thread can load. */
 export type InputsByUrl = Readonly<Record<string, MachineInputs | undefined>>;

@@ -12,28 +12,28 @@
  * so that faults can refer to clients by name.
  */
 
-import { RaftError } from '../base/errors.js';
-import { collector } from '../base/memory/collection.js';
+import { RaftError } from '../base/errors.ts';
+import { collector } from '../base/memory/collection.ts';
 import {
   createMemberTable,
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../base/memory/member-table.js';
-import { allocateSize } from '../base/memory/size-board.js';
-import { describe, optionError, unknownNode } from '../base/options/options.js';
-import { clientName, isGeneratedName } from '../client/client-name.js';
-import { allocateFailures } from '../client/routing/failure-board.js';
-import type { NodeId } from '../raft/index.js';
-import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
-import { reserveStoreMemory } from '../state-machine/memory/memory.js';
-import { slotsMax } from '../state-machine/memory/published.js';
-import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
-import { reservationOf } from './address-space.js';
-import { isRoleOrGroup, MemberList, type ReportedMembership } from './membership/member-list.js';
-import type { MembershipRecord } from './membership/membership-record.js';
-import type { ResolvedOptions } from './options.js';
-import { StoreMemories } from './store-memories.js';
+} from '../base/memory/member-table.ts';
+import { allocateSize } from '../base/memory/size-board.ts';
+import { describe, optionError, unknownNode } from '../base/options/options.ts';
+import { clientName, isGeneratedName } from '../client/client-name.ts';
+import { allocateFailures } from '../client/routing/failure-board.ts';
+import type { NodeId } from '../raft/index.ts';
+import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.ts';
+import { reserveStoreMemory } from '../state-machine/memory/memory.ts';
+import { slotsMax } from '../state-machine/memory/published.ts';
+import { createMemory, type MemoryStorageBuffers } from '../storage/index.ts';
+import { reservationOf } from './address-space.ts';
+import { isRoleOrGroup, MemberList, type ReportedMembership } from './membership/member-list.ts';
+import type { MembershipRecord } from './membership/membership-record.ts';
+import type { ResolvedOptions } from './options.ts';
+import { StoreMemories } from './store-memories.ts';
 
 /** A node's name and actor id, and the shared memory that it keeps across restarts. */
 export interface MemberNode extends MemberRow {

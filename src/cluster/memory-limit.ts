@@ -13,12 +13,12 @@
  * results do not depend on how much memory the process uses at startup, so every start gets the
  * same limits.
  */
-import { RaftError } from '../base/errors.js';
-import { collector } from '../base/memory/collection.js';
-import { callBytesFor, memoryLeft } from '../base/memory/process-limit.js';
-import type { ReplicaLimits } from '../replica/replica-options.js';
-import { keyMemoryBytes } from '../state-machine/capacity.js';
-import { slotsMax } from '../state-machine/memory/published.js';
+import { RaftError } from '../base/errors.ts';
+import { collector } from '../base/memory/collection.ts';
+import { callBytesFor, memoryLeft } from '../base/memory/process-limit.ts';
+import type { ReplicaLimits } from '../replica/replica-options.ts';
+import { keyMemoryBytes } from '../state-machine/capacity.ts';
+import { slotsMax } from '../state-machine/memory/published.ts';
 
 const mebi = 2 ** 20;
 /** The share of the limit that this budget covers. The rest is left to the application. */

@@ -10,18 +10,18 @@
  * is kept until a later incarnation is ready.
  */
 
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { type ErrorRecord, unpackError } from '../base/errors.js';
-import { systemClock } from '../base/time/clock.js';
-import { FailureBoard } from '../client/routing/failure-board.js';
-import type { NodeId } from '../raft/index.js';
-import { hasQuorum } from '../raft/quorum.js';
-import type { StorageNotice } from '../replica/node/failed-node.js';
-import type { ClusterEvent } from '../status/event.js';
-import type { DiskFaults } from '../storage/file-system/faulty.js';
-import { withRecoveryAdvice } from '../storage/storage-error.js';
-import type { NodeDirectories } from './directories/node-directories.js';
-import type { ClusterMembers } from './members.js';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import { type ErrorRecord, unpackError } from '../base/errors.ts';
+import { systemClock } from '../base/time/clock.ts';
+import { FailureBoard } from '../client/routing/failure-board.ts';
+import type { NodeId } from '../raft/index.ts';
+import { hasQuorum } from '../raft/quorum.ts';
+import type { StorageNotice } from '../replica/node/failed-node.ts';
+import type { ClusterEvent } from '../status/event.ts';
+import type { DiskFaults } from '../storage/file-system/faulty.ts';
+import { withRecoveryAdvice } from '../storage/storage-error.ts';
+import type { NodeDirectories } from './directories/node-directories.ts';
+import type { ClusterMembers } from './members.ts';
 
 /** The storage error that stopped one incarnation of a node. */
 interface StorageFailure {

@@ -8,9 +8,9 @@
  * the `worker` option, they also get known module loaders, such as one for TypeScript. Any other
  * preload is inherited only if a custom state machine cannot be imported without it.
  */
-import { type Inheritance, type Preload, Preloads } from '../actor/supervisor/preloads.js';
-import { canImport, isTrial } from '../actor/supervisor/trial-thread.js';
-import type { ResolvedOptions } from './options.js';
+import { type Inheritance, type Preload, Preloads } from '../actor/supervisor/preloads.ts';
+import { canImport, isTrial } from '../actor/supervisor/trial-thread.ts';
+import type { ResolvedOptions } from './options.ts';
 
 /**
  * Returns the worker options that pass the chosen preloads on. If necessary, imports the state

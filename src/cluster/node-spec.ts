@@ -8,25 +8,25 @@
  */
 
 import { statSync } from 'node:fs';
-import type { Host } from '../actor/host.js';
-import type { ChildSpec } from '../actor/supervisor/child-spec.js';
-import type { Inheritance } from '../actor/supervisor/preloads.js';
-import { packError } from '../base/errors.js';
-import type { Filled } from '../base/options/options.js';
-import { wallClockMs } from '../base/time/clock.js';
-import { isAbsentMachine } from '../replica/node/absent-machine.js';
-import type { NodeRecord } from '../replica/node/node-record.js';
-import type { NodeStorage } from '../replica/node/node-storage.js';
-import type { InitialLimits } from '../storage/descriptions.js';
-import { threadLimits } from './address-space.js';
-import type { CorruptionMonitor } from './corruption-monitor.js';
-import type { LogCapacity } from './directories/log-capacity.js';
-import type { NodeDirectories } from './directories/node-directories.js';
-import { limitsToRecord } from './directories/stored-limits.js';
-import type { GatewayThread } from './gateway-thread.js';
-import type { ClusterMembers, MemberNode } from './members.js';
-import { limitsBySize } from './memory-limit.js';
-import type { ResolvedOptions } from './options.js';
+import type { Host } from '../actor/host.ts';
+import type { ChildSpec } from '../actor/supervisor/child-spec.ts';
+import type { Inheritance } from '../actor/supervisor/preloads.ts';
+import { packError } from '../base/errors.ts';
+import type { Filled } from '../base/options/options.ts';
+import { wallClockMs } from '../base/time/clock.ts';
+import { isAbsentMachine } from '../replica/node/absent-machine.ts';
+import type { NodeRecord } from '../replica/node/node-record.ts';
+import type { NodeStorage } from '../replica/node/node-storage.ts';
+import type { InitialLimits } from '../storage/descriptions.ts';
+import { threadLimits } from './address-space.ts';
+import type { CorruptionMonitor } from './corruption-monitor.ts';
+import type { LogCapacity } from './directories/log-capacity.ts';
+import type { NodeDirectories } from './directories/node-directories.ts';
+import { limitsToRecord } from './directories/stored-limits.ts';
+import type { GatewayThread } from './gateway-thread.ts';
+import type { ClusterMembers, MemberNode } from './members.ts';
+import { limitsBySize } from './memory-limit.ts';
+import type { ResolvedOptions } from './options.ts';
 
 /**
  * Whether all nodes start empty and at the same time: the cluster is in memory and starts

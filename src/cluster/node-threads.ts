@@ -8,13 +8,13 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { StartActor } from '../actor/behavior.js';
-import { currentThreadHost, type Host, HostThread, importUnbundled } from '../actor/host.js';
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { builtFile } from '../built-file.js';
-import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.js';
-import type { ResolvedOptions } from './options.js';
-import { threadSource } from './thread-source.js';
+import type { StartActor } from '../actor/behavior.ts';
+import { currentThreadHost, type Host, HostThread, importUnbundled } from '../actor/host.ts';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import { builtFile } from '../built-file.ts';
+import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.ts';
+import type { ResolvedOptions } from './options.ts';
+import { threadSource } from './thread-source.ts';
 
 /**
  * The entry file of a node's thread. It is CommonJS because the ES module loader is slow to start.

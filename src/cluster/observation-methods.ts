@@ -3,9 +3,9 @@
  * change. `ClusterObserver` and `Waits` do the work.
  */
 
-import type { LeaseId } from '../api/store.js';
-import type { WaitOptions } from '../base/time/waiting.js';
-import type { NodeId } from '../raft/index.js';
+import type { LeaseId } from '../api/store.ts';
+import type { WaitOptions } from '../base/time/waiting.ts';
+import type { NodeId } from '../raft/index.ts';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -13,9 +13,9 @@ import type {
   LinkTraffic,
   LogTail,
   TurnReport,
-} from '../status/status.js';
-import type { Fault } from './faults/network-faults.js';
-import type { LeaderOptions } from './waits.js';
+} from '../status/status.ts';
+import type { Fault } from './faults/network-faults.ts';
+import type { LeaderOptions } from './waits.ts';
 
 /** The methods that report the state of a cluster's nodes, or wait for it to change. */
 export interface ObservationMethods {

@@ -7,21 +7,21 @@
  * methods of the same names in `Cluster` delegate to this class and document the results.
  */
 
-import type { ChildState } from '../actor/supervisor/child.js';
-import type { LeaseId } from '../api/store.js';
-import { startsOf } from '../base/memory/member-table.js';
+import type { ChildState } from '../actor/supervisor/child.ts';
+import type { LeaseId } from '../api/store.ts';
+import { startsOf } from '../base/memory/member-table.ts';
 import {
   checkOption,
   checkOptions,
   copyOptions,
   integer,
   type Option,
-} from '../base/options/options.js';
-import { nextTurn, systemClock } from '../base/time/clock.js';
-import { type WaitOptions, waitOptions } from '../base/time/waiting.js';
-import { votersOf } from '../raft/configuration.js';
-import type { NodeId } from '../raft/index.js';
-import { prometheusText } from '../status/prometheus.js';
+} from '../base/options/options.ts';
+import { nextTurn, systemClock } from '../base/time/clock.ts';
+import { type WaitOptions, waitOptions } from '../base/time/waiting.ts';
+import { votersOf } from '../raft/configuration.ts';
+import type { NodeId } from '../raft/index.ts';
+import { prometheusText } from '../status/prometheus.ts';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -33,9 +33,9 @@ import type {
   ReportQuery,
   Reports,
   TurnReport,
-} from '../status/status.js';
-import { clusterStatusOf, type NodeFacts, nodeStatusOf } from '../status/status-builder.js';
-import type { Assembly } from './assembly.js';
+} from '../status/status.ts';
+import { clusterStatusOf, type NodeFacts, nodeStatusOf } from '../status/status-builder.ts';
+import type { Assembly } from './assembly.ts';
 
 export const logLength: Option<number> = integer({ min: 1, max: 1_000, default: 20 });
 

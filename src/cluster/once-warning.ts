@@ -6,9 +6,9 @@
  * available to them. This file turns the notice into a warning, so that the application can act
  * before writes start to fail.
  */
-import type { OnceNotice } from '../replica/usage-warning.js';
-import { onceSizingAdvice } from '../state-machine/once-sizing.js';
-import type { ResolvedOptions } from './options.js';
+import type { OnceNotice } from '../replica/usage-warning.ts';
+import { onceSizingAdvice } from '../state-machine/once-sizing.ts';
+import type { ResolvedOptions } from './options.ts';
 
 /** Emits the warning at most once for an open store, although each new leader reports it. */
 export class OnceWarning {

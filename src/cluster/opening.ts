@@ -8,26 +8,26 @@
  *   nodes and the client.
  */
 
-import { isRaftError } from '../base/errors.js';
-import type { EmbeddedClient } from '../client/embedded-client.js';
-import { openClusters } from '../client/open-clusters.js';
-import { openClient } from '../client/port.js';
-import type { Access } from '../sharing/gateway/startup-record.js';
-import { publishEvent } from '../status/event.js';
-import { copyDirectories } from '../storage/directory/directory-copy.js';
-import { rejectNewerFiles } from '../storage/directory/newer-files.js';
-import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
-import { dataFormat } from '../storage/format.js';
-import { Assembly } from './assembly.js';
-import { warnOfBuildOutput } from './directories/build-output.js';
-import { checkNewStore } from './directories/new-store.js';
-import { onCopy, resolveStored } from './directories/stored-nodes.js';
-import { LiveHost } from './membership/live-host.js';
-import { MemberChanges } from './membership/member-changes.js';
-import { ClusterObserver } from './observer.js';
-import { OperatorSessions } from './operators/operator-sessions.js';
-import type { ResolvedOptions } from './options.js';
-import type { ClusterOptions } from './public-options.js';
+import { isRaftError } from '../base/errors.ts';
+import type { EmbeddedClient } from '../client/embedded-client.ts';
+import { openClusters } from '../client/open-clusters.ts';
+import { openClient } from '../client/port.ts';
+import type { Access } from '../sharing/gateway/startup-record.ts';
+import { publishEvent } from '../status/event.ts';
+import { copyDirectories } from '../storage/directory/directory-copy.ts';
+import { rejectNewerFiles } from '../storage/directory/newer-files.ts';
+import { readOnlyFileSystem } from '../storage/file-system/file-system.ts';
+import { dataFormat } from '../storage/format.ts';
+import { Assembly } from './assembly.ts';
+import { warnOfBuildOutput } from './directories/build-output.ts';
+import { checkNewStore } from './directories/new-store.ts';
+import { onCopy, resolveStored } from './directories/stored-nodes.ts';
+import { LiveHost } from './membership/live-host.ts';
+import { MemberChanges } from './membership/member-changes.ts';
+import { ClusterObserver } from './observer.ts';
+import { OperatorSessions } from './operators/operator-sessions.ts';
+import type { ResolvedOptions } from './options.ts';
+import type { ClusterOptions } from './public-options.ts';
 
 /** The parts that the `Cluster` class delegates to. */
 export interface ClusterParts {

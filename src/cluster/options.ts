@@ -8,10 +8,10 @@
  */
 
 import { join, resolve } from 'node:path';
-import { type CallBudget, callBudgetOf } from '../api/call-budget.js';
-import { clientLimits } from '../api/client-limits.js';
-import { type CodecName, codecOption } from '../api/codec.js';
-import { isRecord } from '../base/options/fields.js';
+import { type CallBudget, callBudgetOf } from '../api/call-budget.ts';
+import { clientLimits } from '../api/client-limits.ts';
+import { type CodecName, codecOption } from '../api/codec.ts';
+import { isRecord } from '../base/options/fields.ts';
 import {
   checkOption,
   checkOptions,
@@ -27,19 +27,19 @@ import {
   optionError,
   protective,
   text,
-} from '../base/options/options.js';
-import { randomHex } from '../base/runtime/builtins.js';
-import { storeBytesDefault } from '../state-machine/capacity.js';
-import { defaultHistoryLimits as history } from '../state-machine/keys/history.js';
-import type { SyncPolicy } from '../storage/index.js';
-import { checkDirectoryName, memoryAdvice } from './data-dir-names.js';
-import { fitToProcess } from './default-limits.js';
-import { checkCase } from './directories/case-check.js';
-import type { Layout } from './directories/layout.js';
-import { inflightBytesMax, inflightEntriesMax } from './inflight-window.js';
-import { votersMax } from './membership/plan.js';
-import type { MemoryLimit } from './memory-limit.js';
-import type { ClusterOptions, RestartOptions, TimeoutRange } from './public-options.js';
+} from '../base/options/options.ts';
+import { randomHex } from '../base/runtime/builtins.ts';
+import { storeBytesDefault } from '../state-machine/capacity.ts';
+import { defaultHistoryLimits as history } from '../state-machine/keys/history.ts';
+import type { SyncPolicy } from '../storage/index.ts';
+import { checkDirectoryName, memoryAdvice } from './data-dir-names.ts';
+import { fitToProcess } from './default-limits.ts';
+import { checkCase } from './directories/case-check.ts';
+import type { Layout } from './directories/layout.ts';
+import { inflightBytesMax, inflightEntriesMax } from './inflight-window.ts';
+import { votersMax } from './membership/plan.ts';
+import type { MemoryLimit } from './memory-limit.ts';
+import type { ClusterOptions, RestartOptions, TimeoutRange } from './public-options.ts';
 
 /** The options whose type changes during validation. */
 interface ChangedOptions {

@@ -8,12 +8,12 @@
  */
 
 import { existsSync } from 'node:fs';
-import { isRaftError, RaftError } from '../base/errors.js';
-import { optionError } from '../base/options/options.js';
-import { mainProcess, sleep, timeoutClock } from '../base/time/clock.js';
-import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
-import { requestYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
-import type { ResolvedOptions } from './options.js';
+import { isRaftError, RaftError } from '../base/errors.ts';
+import { optionError } from '../base/options/options.ts';
+import { mainProcess, sleep, timeoutClock } from '../base/time/clock.ts';
+import { sleepWhileBusy } from '../sharing/peer/busy-signal.ts';
+import { requestYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.ts';
+import type { ResolvedOptions } from './options.ts';
 
 const retryIntervalMs = 20;
 /**

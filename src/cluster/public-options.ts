@@ -5,9 +5,9 @@
  * `clusterOptions` table in `options.ts`, so change both files together.
  */
 
-import type { CodecName } from '../api/codec.js';
-import type { Omissible } from '../base/options/options.js';
-import type { SyncPolicy } from '../storage/index.js';
+import type { CodecName } from '../api/codec.ts';
+import type { Omissible } from '../base/options/options.ts';
+import type { SyncPolicy } from '../storage/index.ts';
 
 export type { SyncPolicy };
 

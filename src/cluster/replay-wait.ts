@@ -6,8 +6,8 @@
  * first calls would time out.
  */
 
-import { type Clock, sleep } from '../base/time/clock.js';
-import type { Gauges } from '../replica/gauges.js';
+import { type Clock, sleep } from '../base/time/clock.ts';
+import type { Gauges } from '../replica/gauges.ts';
 
 type Progress = Pick<Gauges, 'role' | 'lastApplied' | 'lastLogIndex' | 'logBytes'>;
 

@@ -2,9 +2,9 @@
  * Stops a cluster's threads when the process exits without calling `close`. This runs in an exit
  * hook, just before the data directories are unlocked, so it cannot await anything.
  */
-import type { Host } from '../actor/host.js';
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import type { ResolvedOptions } from './options.js';
+import type { Host } from '../actor/host.ts';
+import type { Supervisor } from '../actor/supervisor/supervisor.ts';
+import type { ResolvedOptions } from './options.ts';
 
 /** How long an exiting process waits for a node to finish its current loop iteration. */
 const lastTurnMsMax = 500;

@@ -18,11 +18,11 @@
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { addFenced } from '../base/memory/fences.js';
-import type { FeedRecord, MemoryList } from '../client/reads/memory-feed.js';
-import { MemoryView } from '../state-machine/memory/memory.js';
-import { inheritPromises, publishedBytes } from '../state-machine/memory/published.js';
-import type { MemorySource } from '../state-machine/reader.js';
+import { addFenced } from '../base/memory/fences.ts';
+import type { FeedRecord, MemoryList } from '../client/reads/memory-feed.ts';
+import { MemoryView } from '../state-machine/memory/memory.ts';
+import { inheritPromises, publishedBytes } from '../state-machine/memory/published.ts';
+import type { MemorySource } from '../state-machine/reader.ts';
 
 export class StoreMemories implements MemorySource {
   /** Called after each change of the list. */

@@ -3,8 +3,8 @@
  * operators (such as CLI commands) can show who runs or uses a store.
  */
 import { basename } from 'node:path';
-import { wallClockMs } from '../base/time/clock.js';
-import { type ProcessRun, processNameMax } from '../sharing/socket/presence.js';
+import { wallClockMs } from '../base/time/clock.ts';
+import { type ProcessRun, processNameMax } from '../sharing/socket/presence.ts';
 
 /**
  * Returns the pid, a short name and the current time. Command-line arguments are omitted, because

@@ -8,7 +8,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { builtFile, embeddedText } from '../built-file.js';
+import { builtFile, embeddedText } from '../built-file.ts';
 
 /** These constants are defined by the package build (`build/embedded.js`). */
 declare const NODE_THREAD: string | undefined;

@@ -6,7 +6,7 @@
  * the cluster. The public methods of the same names in `Cluster` delegate to this class and
  * document the results.
  */
-import { isRaftError, RaftError } from '../base/errors.js';
+import { isRaftError, RaftError } from '../base/errors.ts';
 import {
   checkOption,
   checkOptions,
@@ -15,18 +15,18 @@ import {
   type OptionTable,
   optional,
   text,
-} from '../base/options/options.js';
+} from '../base/options/options.ts';
 import {
   timedOut,
   type WaitLimit,
   type WaitOptions,
   waitOptions,
   waitUntil,
-} from '../base/time/waiting.js';
-import type { NodeId } from '../raft/index.js';
-import type { Inspection, NodeStatus } from '../status/status.js';
-import type { Assembly } from './assembly.js';
-import type { ClusterObserver } from './observer.js';
+} from '../base/time/waiting.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { Inspection, NodeStatus } from '../status/status.ts';
+import type { Assembly } from './assembly.ts';
+import type { ClusterObserver } from './observer.ts';
 
 /** The options of `waitForLeader`: which leader to wait for, and for how long. */
 export interface LeaderOptions extends WaitOptions {

@@ -17,18 +17,18 @@
  * backlog may finish after its abort, which costs the next write less time than cancelling it.
  */
 
-import { type CheckedCall, remainderOf } from '../api/call-options.js';
-import { type OutstandingBytes, overloaded } from '../api/client-limits.js';
-import type { KeySpan } from '../api/operation.js';
-import type { AtomicResult } from '../api/store.js';
-import { failureOf, settledBy } from '../api/write-outcome.js';
-import { isRaftError, RaftError } from '../base/errors.js';
-import { Link } from '../base/memory/linked-list.js';
-import { CallDeadline, untilAborted } from '../base/time/call-deadline.js';
-import type { Clock } from '../base/time/clock.js';
-import { bufferOf } from '../protocol/bytes.js';
-import { lateMsOf, WaitingLine } from './connection/waiting-line.js';
-import type { EtcdLimits } from './limits.js';
+import { type CheckedCall, remainderOf } from '../api/call-options.ts';
+import { type OutstandingBytes, overloaded } from '../api/client-limits.ts';
+import type { KeySpan } from '../api/operation.ts';
+import type { AtomicResult } from '../api/store.ts';
+import { failureOf, settledBy } from '../api/write-outcome.ts';
+import { isRaftError, RaftError } from '../base/errors.ts';
+import { Link } from '../base/memory/linked-list.ts';
+import { CallDeadline, untilAborted } from '../base/time/call-deadline.ts';
+import type { Clock } from '../base/time/clock.ts';
+import { bufferOf } from '../protocol/bytes.ts';
+import { lateMsOf, WaitingLine } from './connection/waiting-line.ts';
+import type { EtcdLimits } from './limits.ts';
 
 export interface CallQueueParts {
   readonly clock: Clock;

@@ -6,7 +6,7 @@
  * the like. If an application calls such a method on etcd, the stub throws an error that explains
  * why it is unavailable.
  */
-import { RaftError } from '../base/errors.js';
+import { RaftError } from '../base/errors.ts';
 
 /** The methods that `Cluster` has in addition to those of `Store`. */
 export const clusterMethods: readonly string[] = [

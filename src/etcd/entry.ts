@@ -3,11 +3,11 @@
  * The etcd-backed store uses these functions for the results of reads, watches and failed
  * conditional writes. They strip the store's key prefix and decode the value with its codec.
  */
-import type { Codec } from '../api/codec.js';
-import type { Change, StoreEntry } from '../api/store.js';
-import { decodeAt } from '../api/stored-value.js';
-import type { KeySpace } from './key-space.js';
-import type { Received } from './protobuf/messages.js';
+import type { Codec } from '../api/codec.ts';
+import type { Change, StoreEntry } from '../api/store.ts';
+import { decodeAt } from '../api/stored-value.ts';
+import type { KeySpace } from './key-space.ts';
+import type { Received } from './protobuf/messages.ts';
 
 /**
  * What is needed to decode etcd's bytes: the store's key space for keys, and its codec for values.

@@ -4,16 +4,16 @@
  * its own, so that the same store code runs in virtual time against a simulated etcd.
  */
 import type { Metadata } from '@grpc/grpc-js';
-import { Prng } from '../base/prng.js';
-import { randomHex } from '../base/runtime/builtins.js';
-import { type Clock, systemClock, timeoutClock } from '../base/time/clock.js';
-import { wallOffsetMs } from '../base/time/thread-time.js';
-import { Dialer } from './connection/dialer.js';
-import { loadGrpc } from './connection/grpc.js';
-import { type EtcdLimits, etcdLimits } from './limits.js';
-import type { NewestRevision } from './newest-revision.js';
-import type { ChannelSource } from './transport/channel.js';
-import type { Target } from './transport/protocol.js';
+import { Prng } from '../base/prng.ts';
+import { randomHex } from '../base/runtime/builtins.ts';
+import { type Clock, systemClock, timeoutClock } from '../base/time/clock.ts';
+import { wallOffsetMs } from '../base/time/thread-time.ts';
+import { Dialer } from './connection/dialer.ts';
+import { loadGrpc } from './connection/grpc.ts';
+import { type EtcdLimits, etcdLimits } from './limits.ts';
+import type { NewestRevision } from './newest-revision.ts';
+import type { ChannelSource } from './transport/channel.ts';
+import type { Target } from './transport/protocol.ts';
 
 export interface EtcdEnvironment {
   readonly clock: Clock;

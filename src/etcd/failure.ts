@@ -8,7 +8,7 @@
  * text, so an error counts as etcd's own only if its entire text matches a row of `etcdErrors`. The
  * gRPC status is no evidence, because `etcd grpc-proxy` replaces it.
  */
-import { type ErrorCode, isRaftError, packError, RaftError } from '../base/errors.js';
+import { type ErrorCode, isRaftError, packError, RaftError } from '../base/errors.ts';
 
 /** What is known about the effect of a failed attempt on the data in etcd. */
 export type AttemptEffect =

@@ -3,13 +3,13 @@
  * the addresses in the `etcd://` URL first, and then any other members in etcd's member list.
  */
 
-import { RaftError } from '../base/errors.js';
-import { EtcdMember, type MemberCall } from './connection/member.js';
-import { loadEnvironment } from './environment.js';
-import { adviceOn, needsMajority } from './failure.js';
-import { KeySpace } from './key-space.js';
-import { type EtcdOptions, membersOfUrl, resolveEtcdOptions } from './options.js';
-import type { Received, ResponseOf } from './protobuf/messages.js';
+import { RaftError } from '../base/errors.ts';
+import { EtcdMember, type MemberCall } from './connection/member.ts';
+import { loadEnvironment } from './environment.ts';
+import { adviceOn, needsMajority } from './failure.ts';
+import { KeySpace } from './key-space.ts';
+import { type EtcdOptions, membersOfUrl, resolveEtcdOptions } from './options.ts';
+import type { Received, ResponseOf } from './protobuf/messages.ts';
 
 export interface MemberHealth {
   /** `HOST:PORT`, or the member id if the member has never started. */

@@ -8,13 +8,13 @@
  * application's idempotency keys), which can be requested explicitly.
  */
 
-import { isEmptySpan, keyText } from '../api/key-range.js';
-import type { KeySpan } from '../api/operation.js';
-import { optionError } from '../base/options/options.js';
-import { bufferOf } from '../protocol/bytes.js';
-import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
-import { isSkipped, visiblePartsOf } from '../protocol/reserved-keys.js';
-import type { ResolvedEtcdOptions } from './options.js';
+import { isEmptySpan, keyText } from '../api/key-range.ts';
+import type { KeySpan } from '../api/operation.ts';
+import { optionError } from '../base/options/options.ts';
+import { bufferOf } from '../protocol/bytes.ts';
+import { isOnceKey, onceEnd } from '../protocol/once-keys.ts';
+import { isSkipped, visiblePartsOf } from '../protocol/reserved-keys.ts';
+import type { ResolvedEtcdOptions } from './options.ts';
 
 const reservedPrefix = Uint8Array.of(0xff, 0xff, 0xff);
 

@@ -10,8 +10,8 @@
  * (`EtcdTimeline`). When `restore-check.ts` detects a restore, the timeline is replaced, and the
  * watches and lock waiters of the old one fail.
  */
-import { RaftError } from '../base/errors.js';
-import { WatchStarts } from './watches/watch-starts.js';
+import { RaftError } from '../base/errors.ts';
+import { WatchStarts } from './watches/watch-starts.ts';
 
 /**
  * One continuous history of an etcd cluster. A restore from a backup ends it and starts a new one.

@@ -2,9 +2,9 @@
  * Defines and validates the options that `openStore` accepts for an external etcd cluster, and
  * parses its `etcd://HOST:PORT,HOST:PORT` URL into member addresses.
  */
-import { type CallBudget, callBudgetOf } from '../api/call-budget.js';
-import { type ClientLimits, clientLimits } from '../api/client-limits.js';
-import { type CodecName, codecOption } from '../api/codec.js';
+import { type CallBudget, callBudgetOf } from '../api/call-budget.ts';
+import { type ClientLimits, clientLimits } from '../api/client-limits.ts';
+import { type CodecName, codecOption } from '../api/codec.ts';
 import {
   checkOption,
   flag,
@@ -16,7 +16,7 @@ import {
   optionError,
   protective,
   text,
-} from '../base/options/options.js';
+} from '../base/options/options.ts';
 
 /** The TLS certificates and key for connecting to etcd, all in PEM format. */
 export interface EtcdCredentials {

@@ -12,11 +12,11 @@
  * watch starts. A detected restore ends the current timeline (one continuous history of etcd, see
  * `newest-revision.ts`), and the watches of that timeline fail.
  */
-import type { Clock, Timer } from '../base/time/clock.js';
-import type { EtcdEnvironment } from './environment.js';
-import { etcdErrorIn } from './failure.js';
-import type { EtcdTimeline, NewestRevision } from './newest-revision.js';
-import type { Outgoing, Received } from './protobuf/messages.js';
+import type { Clock, Timer } from '../base/time/clock.ts';
+import type { EtcdEnvironment } from './environment.ts';
+import { etcdErrorIn } from './failure.ts';
+import type { EtcdTimeline, NewestRevision } from './newest-revision.ts';
+import type { Outgoing, Received } from './protobuf/messages.ts';
 
 /** The interval between checks while a watch is open (`watchedMs`) and while none is (`idleMs`). */
 const watchedMs = 1_000;

@@ -2,11 +2,11 @@
  * The limits that a store on etcd puts on the arguments of its methods. `simulate` applies the same
  * limits to an application that targets etcd.
  */
-import { type KeyOptions, keyBytes } from '../api/key-range.js';
-import type { Key } from '../api/store.js';
-import { tryGet } from '../api/store-errors.js';
-import { operationsMax } from './connection/transaction-parts.js';
-import type { ResolvedEtcdOptions } from './options.js';
+import { type KeyOptions, keyBytes } from '../api/key-range.ts';
+import type { Key } from '../api/store.ts';
+import { tryGet } from '../api/store-errors.ts';
+import { operationsMax } from './connection/transaction-parts.ts';
+import type { ResolvedEtcdOptions } from './options.ts';
 
 const keyBytesMax = 1_024;
 

@@ -20,58 +20,58 @@
  * sent over gRPC by transport/. `failure.ts` decides what a failed request means.
  */
 
-import { BudgetShare } from '../api/call-budget.js';
-import { mayAffect } from '../api/call-context.js';
+import { BudgetShare } from '../api/call-budget.ts';
+import { mayAffect } from '../api/call-context.ts';
 import {
   type CheckedCall,
   type CheckedLease,
   isGuarded,
   type ReadCall,
-} from '../api/call-options.js';
-import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
-import { codecs } from '../api/codec.js';
-import { isOneKey, keyBytes, watchedSpanOf } from '../api/key-range.js';
-import { lateWritesOf } from '../api/late-writes.js';
-import type { Page, PageQuery, StoreOperation } from '../api/operation.js';
-import type * as api from '../api/store.js';
-import type { Watch as Changes, Key, KeyRange, Value } from '../api/store.js';
-import { compacted, futureRevision, stopped } from '../api/store-errors.js';
-import { StoreMethods } from '../api/store-methods.js';
-import { visibleReader } from '../api/visible-ranges.js';
-import { bytesOfWrite } from '../api/write-limits.js';
-import type { CalledWrite } from '../api/writes/called-write.js';
-import { incrementOf, type Outcome } from '../api/writes/write.js';
-import { checkOption, integer } from '../base/options/options.js';
-import { sleep } from '../base/time/clock.js';
-import { visiblePartsOf } from '../protocol/reserved-keys.js';
-import { CallQueue } from './call-queue.js';
-import { stubClusterMethods } from './cluster-methods.js';
-import { Connection } from './connection/connection.js';
-import type { OperationOf } from './connection/transaction-parts.js';
-import { changeOf, type EntryDecoding } from './entry.js';
-import { type EtcdEnvironment, loadEnvironment } from './environment.js';
-import { etcdErrorIn } from './failure.js';
-import { KeySpace } from './key-space.js';
-import { windowOf } from './leases/expiry-window.js';
-import { EtcdLease, grantLease } from './leases/lease.js';
-import { TtlLeases } from './leases/ttl-leases.js';
-import { EtcdLocks } from './locks/locks.js';
-import { RangeDelete } from './locks/range-delete.js';
-import { WatchFilter } from './locks/watch-filter.js';
+} from '../api/call-options.ts';
+import { OutstandingBytes, tooManyWatches } from '../api/client-limits.ts';
+import { codecs } from '../api/codec.ts';
+import { isOneKey, keyBytes, watchedSpanOf } from '../api/key-range.ts';
+import { lateWritesOf } from '../api/late-writes.ts';
+import type { Page, PageQuery, StoreOperation } from '../api/operation.ts';
+import type * as api from '../api/store.ts';
+import type { Watch as Changes, Key, KeyRange, Value } from '../api/store.ts';
+import { compacted, futureRevision, stopped } from '../api/store-errors.ts';
+import { StoreMethods } from '../api/store-methods.ts';
+import { visibleReader } from '../api/visible-ranges.ts';
+import { bytesOfWrite } from '../api/write-limits.ts';
+import type { CalledWrite } from '../api/writes/called-write.ts';
+import { incrementOf, type Outcome } from '../api/writes/write.ts';
+import { checkOption, integer } from '../base/options/options.ts';
+import { sleep } from '../base/time/clock.ts';
+import { visiblePartsOf } from '../protocol/reserved-keys.ts';
+import { CallQueue } from './call-queue.ts';
+import { stubClusterMethods } from './cluster-methods.ts';
+import { Connection } from './connection/connection.ts';
+import type { OperationOf } from './connection/transaction-parts.ts';
+import { changeOf, type EntryDecoding } from './entry.ts';
+import { type EtcdEnvironment, loadEnvironment } from './environment.ts';
+import { etcdErrorIn } from './failure.ts';
+import { KeySpace } from './key-space.ts';
+import { windowOf } from './leases/expiry-window.ts';
+import { EtcdLease, grantLease } from './leases/lease.ts';
+import { TtlLeases } from './leases/ttl-leases.ts';
+import { EtcdLocks } from './locks/locks.ts';
+import { RangeDelete } from './locks/range-delete.ts';
+import { WatchFilter } from './locks/watch-filter.ts';
 import {
   type EtcdOptions,
   membersOfUrl,
   type ResolvedEtcdOptions,
   resolveEtcdOptions,
-} from './options.js';
-import type { CommitResult, PlanCall } from './plans/plan-engine.js';
-import { WritePlanner } from './plans/planner.js';
-import { PageReader } from './reads/page-reader.js';
-import { rejectPeek, storeLimitsOf } from './store-limits.js';
-import { failedWatch, oldestRevision, Watch } from './watches/watch.js';
-import { withAttempts } from './writes/attempts.js';
-import { IdempotencyKeys } from './writes/idempotency-keys.js';
-import { Writer, type Written } from './writes/writer.js';
+} from './options.ts';
+import type { CommitResult, PlanCall } from './plans/plan-engine.ts';
+import { WritePlanner } from './plans/planner.ts';
+import { PageReader } from './reads/page-reader.ts';
+import { rejectPeek, storeLimitsOf } from './store-limits.ts';
+import { failedWatch, oldestRevision, Watch } from './watches/watch.ts';
+import { withAttempts } from './writes/attempts.ts';
+import { IdempotencyKeys } from './writes/idempotency-keys.ts';
+import { Writer, type Written } from './writes/writer.ts';
 
 /**
  * How long `close` waits for the store's leases to be revoked. Any that remain are left to expire.

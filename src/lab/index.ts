@@ -11,16 +11,16 @@
  * `checkCalls`.
  */
 
-export { type CallsResult, type CheckOptions, checkCalls } from './check/call-check.js';
-export { type EventType, formatEvent, type HistoryEvent, type Nanoseconds } from './check/event.js';
-export { readHistory } from './check/history.js';
+export { type CallsResult, type CheckOptions, checkCalls } from './check/call-check.ts';
+export { type EventType, formatEvent, type HistoryEvent, type Nanoseconds } from './check/event.ts';
+export { readHistory } from './check/history.ts';
 export {
   checkHistory,
   type HistoryCheckOptions,
   type HistoryResult,
   type KeyResult,
-} from './check/history-check.js';
-export type { Json } from './check/json.js';
+} from './check/history-check.ts';
+export type { Json } from './check/json.ts';
 export {
   type AppendInput,
   appendModel,
@@ -32,12 +32,12 @@ export {
   type Model,
   type RegisterInput,
   registerModel,
-} from './check/model.js';
-export { type Operation, operationsOf } from './check/operation.js';
+} from './check/model.ts';
+export { type Operation, operationsOf } from './check/operation.ts';
 export {
   type Band,
   historyPage,
   type PageHistory,
   type PageLeader,
-} from './check/page/history-page.js';
-export type { Verdict } from './check/search.js';
+} from './check/page/history-page.ts';
+export type { Verdict } from './check/search.ts';

@@ -4,8 +4,8 @@
  * message against it.
  */
 
-import { isRecord } from '../base/options/fields.js';
-import type { Option } from '../base/options/options.js';
+import { isRecord } from '../base/options/fields.ts';
+import type { Option } from '../base/options/options.ts';
 
 /**
  * The `content` option of a network fault, which limits the fault to matching Raft messages. Pass a

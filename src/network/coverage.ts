@@ -15,8 +15,8 @@ import {
   optionError,
   text,
   unknownNode,
-} from '../base/options/options.js';
-import { type Link, linkOption } from './link.js';
+} from '../base/options/options.ts';
+import { type Link, linkOption } from './link.ts';
 
 /**
  * The current endpoints, which the groups 'nodes' and 'clients' and explicit ids refer to. The sets

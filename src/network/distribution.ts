@@ -4,9 +4,9 @@
  * generator.
  */
 
-import { assertNever } from '../base/errors.js';
-import { decimal, type Filled, type Option, variants } from '../base/options/options.js';
-import type { Prng } from '../base/prng.js';
+import { assertNever } from '../base/errors.ts';
+import { decimal, type Filled, type Option, variants } from '../base/options/options.ts';
+import type { Prng } from '../base/prng.ts';
 
 /**
  * A probability distribution of message delays, for injecting network latency. Pass it as the

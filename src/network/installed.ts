@@ -13,8 +13,8 @@ import {
   type OptionTable,
   oneOf,
   text,
-} from '../base/options/options.js';
-import type { Coverage } from './coverage.js';
+} from '../base/options/options.ts';
+import type { Coverage } from './coverage.ts';
 
 /**
  * The options for ending an injected network fault. They decide whether the messages that the fault

@@ -7,17 +7,17 @@
  * serves a running cluster.
  */
 
-import { checkOption, checkOptions } from '../base/options/options.js';
-import { linksIn, type Participants } from './coverage.js';
+import { checkOption, checkOptions } from '../base/options/options.ts';
+import { linksIn, type Participants } from './coverage.ts';
 import {
   type ActivePartition,
   FaultHandle,
   type Installed,
   type PartitionOptions,
   partitionOptions,
-} from './installed.js';
-import type { Link } from './link.js';
-import { type CheckedRule, checkLink, checkRule, type LinkOptions, type Rule } from './rule.js';
+} from './installed.ts';
+import type { Link } from './link.ts';
+import { type CheckedRule, checkLink, checkRule, type LinkOptions, type Rule } from './rule.ts';
 
 export type CheckedFault = CheckedRule | ActivePartition;
 

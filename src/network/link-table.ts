@@ -9,18 +9,18 @@
  * two map lookups, no matter how many rules apply to other links.
  */
 
-import { checkOption, describe, optionError, text } from '../base/options/options.js';
-import { covers } from './coverage.js';
-import type { ActivePartition, PartitionMode } from './installed.js';
-import type { Link, TrafficCounters } from './link.js';
-import { addCounters, createCounters } from './link.js';
-import type { LinkOrder } from './pending.js';
+import { checkOption, describe, optionError, text } from '../base/options/options.ts';
+import { covers } from './coverage.ts';
+import type { ActivePartition, PartitionMode } from './installed.ts';
+import type { Link, TrafficCounters } from './link.ts';
+import { addCounters, createCounters } from './link.ts';
+import type { LinkOrder } from './pending.ts';
 import {
   type ActiveRule,
   createRuleLinkState,
   isSpent,
   type RuleLinkState,
-} from './rule-evaluation.js';
+} from './rule-evaluation.ts';
 
 /** A rule that applies to a link, together with the rule's state for that link. */
 export interface LinkRule {

@@ -7,7 +7,7 @@
  * one direction only. A frame is one encoded message in transit.
  */
 
-import { group, type Option, text } from '../base/options/options.js';
+import { group, type Option, text } from '../base/options/options.ts';
 
 /**
  * One direction of the network connection between two nodes, or between a client and a node. A

@@ -29,11 +29,11 @@
  * holds frames that are already in flight.
  */
 
-import { invalidValue } from '../base/options/options.js';
-import { forkSeed, type Key, seedHashOf } from '../base/prng.js';
-import { covers, type Participants } from './coverage.js';
-import { type ActivePartition, isDelivered, type ReleaseOptions } from './installed.js';
-import { type CheckedFault, Installer } from './installer.js';
+import { invalidValue } from '../base/options/options.ts';
+import { forkSeed, type Key, seedHashOf } from '../base/prng.ts';
+import { covers, type Participants } from './coverage.ts';
+import { type ActivePartition, isDelivered, type ReleaseOptions } from './installed.ts';
+import { type CheckedFault, Installer } from './installer.ts';
 import {
   type Arrival,
   addCounters,
@@ -43,9 +43,9 @@ import {
   type Link,
   type NetworkFrame,
   type TrafficCounters,
-} from './link.js';
-import { type LinkState, LinkTable, type TableState } from './link-table.js';
-import { type PendingFrame, PendingQueue, type QueueLimits } from './pending.js';
+} from './link.ts';
+import { type LinkState, LinkTable, type TableState } from './link-table.ts';
+import { type PendingFrame, PendingQueue, type QueueLimits } from './pending.ts';
 import {
   type ActingRule,
   actingRulesOf,
@@ -57,7 +57,7 @@ import {
   retire,
   type Treatment,
   treatmentOf,
-} from './rule-evaluation.js';
+} from './rule-evaluation.ts';
 
 /** Options for creating a `Network`. */
 export interface NetworkOptions<T = unknown> extends QueueLimits {

@@ -9,17 +9,17 @@
  * first to randomize it.
  */
 
-import { assertNever } from '../base/errors.js';
-import { checkOption, listOf, optional, optionError, variants } from '../base/options/options.js';
-import { majorityOf, minorityOf } from '../raft/quorum.js';
-import { type Link, linkOption } from './link.js';
+import { assertNever } from '../base/errors.ts';
+import { checkOption, listOf, optional, optionError, variants } from '../base/options/options.ts';
+import { majorityOf, minorityOf } from '../raft/quorum.ts';
+import { type Link, linkOption } from './link.ts';
 import {
   resolve,
   resolveEndpoints,
   type Selector,
   type SelectorContext,
   selectorOption,
-} from './selector.js';
+} from './selector.ts';
 
 /**
  * The argument of `cluster.partition`, which describes the network links to cut. It is an object

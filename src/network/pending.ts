@@ -13,9 +13,9 @@
  * would exceed a limit is rejected. A frame that is due immediately is never rejected.
  */
 
-import { DueHeap } from '../base/time/due-heap.js';
-import type { Arrival, TrafficCounters } from './link.js';
-import type { ActiveRule, Delay } from './rule-evaluation.js';
+import { DueHeap } from '../base/time/due-heap.ts';
+import type { Arrival, TrafficCounters } from './link.ts';
+import type { ActiveRule, Delay } from './rule-evaluation.ts';
 
 /** Limits on the frames that may be waiting at one time, across all links. */
 export interface QueueLimits {

@@ -6,8 +6,8 @@
  * The cluster uses this result to turn off that fast path for clients that are cut off, and to make
  * them lose their leases.
  */
-import type { Configuration } from '../raft/index.js';
-import { hasQuorum } from '../raft/quorum.js';
+import type { Configuration } from '../raft/index.ts';
+import { hasQuorum } from '../raft/quorum.ts';
 
 export interface ReachContext {
   readonly nodes: readonly string[];

@@ -12,12 +12,12 @@
  * test can add or dispose a rule, or send more traffic on one link, without changing anything else.
  */
 
-import { assertNever } from '../base/errors.js';
-import { forkSeed, type Key, Prng, seedHashOf } from '../base/prng.js';
-import { matchesContent } from './content.js';
-import { drawMs } from './distribution.js';
-import type { Corruption } from './link.js';
-import type { CheckedEffect, CheckedRule } from './rule.js';
+import { assertNever } from '../base/errors.ts';
+import { forkSeed, type Key, Prng, seedHashOf } from '../base/prng.ts';
+import { matchesContent } from './content.ts';
+import { drawMs } from './distribution.ts';
+import type { Corruption } from './link.ts';
+import type { CheckedEffect, CheckedRule } from './rule.ts';
 
 /** An installed rule, with its runtime state. */
 export interface ActiveRule extends CheckedRule {

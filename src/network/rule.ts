@@ -18,11 +18,11 @@ import {
   optional,
   text,
   variants,
-} from '../base/options/options.js';
-import { type ContentPredicate, type ContentTest, contentOption } from './content.js';
-import { betweenIn, type Coverage, type Participants } from './coverage.js';
-import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';
-import type { Link } from './link.js';
+} from '../base/options/options.ts';
+import { type ContentPredicate, type ContentTest, contentOption } from './content.ts';
+import { betweenIn, type Coverage, type Participants } from './coverage.ts';
+import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.ts';
+import type { Link } from './link.ts';
 
 /** A network fault rule: which messages it matches, and the one effect that it has on them. */
 export interface Rule {

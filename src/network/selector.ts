@@ -5,10 +5,10 @@
  * moment.
  */
 
-import { RaftError } from '../base/errors.js';
-import { checkOption, type Option, optionError, unknownNode } from '../base/options/options.js';
-import { Prng } from '../base/prng.js';
-import { majorityOf, minorityOf } from '../raft/quorum.js';
+import { RaftError } from '../base/errors.ts';
+import { checkOption, type Option, optionError, unknownNode } from '../base/options/options.ts';
+import { Prng } from '../base/prng.ts';
+import { majorityOf, minorityOf } from '../raft/quorum.ts';
 
 /**
  * Selects the nodes that a method such as `cluster.crash` acts on. Pass a node id, a role such as

@@ -12,22 +12,22 @@
  * A log can also be mixed: it contains batches of format 2 if the old release opened a directory
  * that a later release had written.
  */
-import { RaftError } from '../base/errors.js';
-import { bufferOf, unpooled } from '../protocol/bytes.js';
-import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../protocol/command.js';
-import type { Machine } from '../protocol/custom-machine.js';
-import { requireSynchronous } from '../protocol/synchronous.js';
-import type { Entry } from '../raft/index.js';
-import type { Format1Log } from '../storage/descriptions.js';
-import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.js';
-import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';
+import { RaftError } from '../base/errors.ts';
+import { bufferOf, unpooled } from '../protocol/bytes.ts';
+import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../protocol/command.ts';
+import type { Machine } from '../protocol/custom-machine.ts';
+import { requireSynchronous } from '../protocol/synchronous.ts';
+import type { Entry } from '../raft/index.ts';
+import type { Format1Log } from '../storage/descriptions.ts';
+import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.ts';
+import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.ts';
 import {
   isFormat1Snapshot,
   isUndefined,
   readFormat1Snapshot,
   type SnapshotSource,
-} from './format-1-snapshot.js';
-import { convertedSnapshot } from './format-2-snapshot.js';
+} from './format-1-snapshot.ts';
+import { convertedSnapshot } from './format-2-snapshot.ts';
 
 type Position = Pick<Entry, 'index' | 'term'>;
 

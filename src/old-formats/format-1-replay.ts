@@ -7,19 +7,19 @@
  * effect: client sessions (for detecting duplicates), an unfinished snapshot import, and the values
  * of keys that a compare-and-swap (cas) will read.
  */
-import { isRaftError } from '../base/errors.js';
-import { decodeValue } from '../protocol/value.js';
+import { isRaftError } from '../base/errors.ts';
+import { decodeValue } from '../protocol/value.ts';
 import {
   type Format1Batch,
   type Format1Command,
   format1Flag,
   format1Op,
-} from './format-1-batch.js';
+} from './format-1-batch.ts';
 import {
   type Format1Session,
   readFormat1Snapshot,
   type SnapshotSource,
-} from './format-1-snapshot.js';
+} from './format-1-snapshot.ts';
 
 /** The cluster options that affect which commands are applied. */
 export interface Format1Limits {

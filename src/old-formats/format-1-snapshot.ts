@@ -15,7 +15,7 @@
  * For a store, the two counts in the header are the numbers of keys and sessions. For a custom
  * state machine, the first count is the number of sessions.
  */
-import { corruptSnapshot, pieceBytes } from '../protocol/snapshot-format.js';
+import { corruptSnapshot, pieceBytes } from '../protocol/snapshot-format.ts';
 
 /**
  * A snapshot's bytes, which can be iterated more than once. Each chunk is valid only until the next

@@ -7,15 +7,15 @@
  * clients exited with the old process.
  */
 
-import { entryBytes, writeEntry } from '../protocol/entry.js';
-import { numbersAsBytes } from '../protocol/response.js';
-import { PieceBuffer, pieceBytes, valuePieces } from '../protocol/snapshot-format.js';
+import { entryBytes, writeEntry } from '../protocol/entry.ts';
+import { numbersAsBytes } from '../protocol/response.ts';
+import { PieceBuffer, pieceBytes, valuePieces } from '../protocol/snapshot-format.ts';
 import {
   isFormat1Snapshot,
   isUndefined,
   readFormat1Snapshot,
   type SnapshotSource,
-} from './format-1-snapshot.js';
+} from './format-1-snapshot.ts';
 
 /** The version number in the header of a format 2 snapshot. */
 const version = 6;

@@ -13,7 +13,7 @@ import {
   commandFlag,
   op,
   roundUp,
-} from './command.js';
+} from './command.ts';
 
 const commandHeaderBytes = 8;
 const longHeaderBytes = 12;

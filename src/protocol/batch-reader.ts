@@ -9,9 +9,9 @@
  *       while (reader.nextCommand()) console.log(reader.op, reader.key());
  *     }
  */
-import { bugError, type RaftError } from '../base/errors.js';
-import { asInteger } from '../base/memory/integer.js';
-import { type ByteRange, viewOf } from './bytes.js';
+import { bugError, type RaftError } from '../base/errors.ts';
+import { asInteger } from '../base/memory/integer.ts';
+import { type ByteRange, viewOf } from './bytes.ts';
 import {
   batchAlignment,
   batchField,
@@ -22,8 +22,8 @@ import {
   lastOpOf,
   op,
   roundUp,
-} from './command.js';
-import { readAscii, readUtf8 } from './text.js';
+} from './command.ts';
+import { readAscii, readUtf8 } from './text.ts';
 
 /**
  * The opcode that a `BatchReader` reports for a command that does not exist in its `format`. Nodes

@@ -7,9 +7,9 @@
  * invalid. In both cases the batch is unchanged.
  */
 import { isUint8Array } from 'node:util/types';
-import { bugError, RaftError } from '../base/errors.js';
-import { checkOption, integer, invalidValue, optionError } from '../base/options/options.js';
-import { viewOf } from './bytes.js';
+import { bugError, RaftError } from '../base/errors.ts';
+import { checkOption, integer, invalidValue, optionError } from '../base/options/options.ts';
+import { viewOf } from './bytes.ts';
 import {
   appendIdentity,
   type BatchStamp,
@@ -19,12 +19,12 @@ import {
   op,
   roundUp,
   stampBatch,
-} from './command.js';
-import { isFormat8Tag, withoutBufferMarks } from './encoding/tags.js';
-import { undefinedValue } from './encoding/value-errors.js';
-import { type ExpectedValue, hashOf } from './expected-value.js';
-import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
-import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
+} from './command.ts';
+import { isFormat8Tag, withoutBufferMarks } from './encoding/tags.ts';
+import { undefinedValue } from './encoding/value-errors.ts';
+import { type ExpectedValue, hashOf } from './expected-value.ts';
+import { isWellFormed, leastByteLength, writeUtf8 } from './text.ts';
+import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.ts';
 
 /** The key length is a u16 in the layout, which caps the configurable limit. */
 const keyBytes = integer({ min: 1, max: 0xffff, default: 1024 });

@@ -5,7 +5,7 @@
  */
 // Import `Buffer`, because the global is a getter that would be called on every use.
 import { Buffer } from 'node:buffer';
-import { setBytes } from '../base/memory/shared-copy.js';
+import { setBytes } from '../base/memory/shared-copy.ts';
 
 /** The bytes from `start` to `end` (exclusive) of a buffer that belongs to someone else. */
 export interface ByteRange {

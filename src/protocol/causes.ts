@@ -12,7 +12,7 @@
  * Every record has the same length, so that the length of a file path cannot change the course of a
  * deterministic simulation.
  */
-import { type ErrorRecord, packError, tryOrUndefined, unpackError } from '../base/errors.js';
+import { type ErrorRecord, packError, tryOrUndefined, unpackError } from '../base/errors.ts';
 
 /** The first byte of a cause record. It cannot occur in the preceding hint text, which is UTF-8. */
 export const causeMark = 0xff;

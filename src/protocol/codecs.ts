@@ -8,11 +8,11 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { optionError } from '../base/options/options.js';
-import { bufferOf, ownBufferOf } from './bytes.js';
-import { dataJsonToBytes } from './encoding/json-writer.js';
-import { isValueTag } from './encoding/tags.js';
-import { checkValueSize } from './encoding/value-errors.js';
+import { optionError } from '../base/options/options.ts';
+import { bufferOf, ownBufferOf } from './bytes.ts';
+import { dataJsonToBytes } from './encoding/json-writer.ts';
+import { isValueTag } from './encoding/tags.ts';
+import { checkValueSize } from './encoding/value-errors.ts';
 import {
   checkBytes,
   decodeValue,
@@ -20,7 +20,7 @@ import {
   unreadable,
   type Value,
   valueToBytes,
-} from './value.js';
+} from './value.ts';
 
 export interface Codec {
   /**

@@ -3,9 +3,9 @@
  * membership change. The payload is the configuration as JSON, with `voters` always first so that
  * it can be recognized by its prefix.
  */
-import { RaftError } from '../base/errors.js';
-import type { Configuration } from '../raft/index.js';
-import type { ByteRange } from './bytes.js';
+import { RaftError } from '../base/errors.ts';
+import type { Configuration } from '../raft/index.ts';
+import type { ByteRange } from './bytes.ts';
 
 /** The prefix of every configuration payload. No command batch begins with these bytes. */
 const beginning = '{"voters":[';

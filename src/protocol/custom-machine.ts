@@ -13,7 +13,7 @@
  * indexes, never on a clock, randomness, files or intervening queries. It must also be synchronous:
  * while it runs, its node does nothing else and receives no messages.
  */
-import type { Value } from './value.js';
+import type { Value } from './value.ts';
 
 /**
  * A custom state machine, which balsa replicates through the Raft log. Every node creates its own

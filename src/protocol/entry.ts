@@ -14,8 +14,8 @@
  * that time. Such an id needs more than 32 bits, so it is stored as an f64 after the value, and
  * `createRevision` is negated to signal this.
  */
-import { type ByteRange, viewOf } from './bytes.js';
-import type { PieceBuffer } from './snapshot-format.js';
+import { type ByteRange, viewOf } from './bytes.ts';
+import type { PieceBuffer } from './snapshot-format.ts';
 
 const headBytes = 32;
 /** The value length of an entry whose key was deleted. */

@@ -5,8 +5,8 @@
  * A single value may fill half of a command batch. If the new and the expected value do not both
  * fit into one batch, the command carries the SHA-256 hash of the expected value instead.
  */
-import { nodeCrypto } from '../base/runtime/builtins.js';
-import { canonicalBytesOf, isSameValue } from './value.js';
+import { nodeCrypto } from '../base/runtime/builtins.ts';
+import { canonicalBytesOf, isSameValue } from './value.ts';
 
 /** The expected value, as encoded in a command. */
 export interface ExpectedValue {

@@ -5,7 +5,7 @@
  * surrogate from U+DC80 to U+DCFF, which no well-formed string contains. Any key that the store
  * returns can therefore be passed back to it, and refers to the same bytes.
  */
-import { readUtf8 } from './text.js';
+import { readUtf8 } from './text.ts';
 
 /** Converts a key's bytes to a string. `keyBytes` is the inverse. */
 export function keyText(bytes: Uint8Array): string {

@@ -6,7 +6,7 @@
  *     | local lease id | fencing token | state |
  *     | f64            | f64           | f64   |
  */
-import type { ByteRange } from './bytes.js';
+import type { ByteRange } from './bytes.ts';
 
 /** The states of a lock request. A request passes through them in this order, and may skip some. */
 export const localLeaseState = { waiting: 0, held: 1, ended: 2 } as const;

@@ -6,9 +6,9 @@
  * codec and programs in other languages write. The two cannot be confused, because a balsa value
  * never begins with a digit or a minus sign. An incremented number keeps its encoding.
  */
-import { bufferOf } from './bytes.js';
-import { readLatin1 } from './text.js';
-import { countAt, decodeValue, encodeValue, isNumberTag, valueToBytes } from './value.js';
+import { bufferOf } from './bytes.ts';
+import { readLatin1 } from './text.ts';
+import { countAt, decodeValue, encodeValue, isNumberTag, valueToBytes } from './value.ts';
 
 /** Decodes the number in a byte range. Returns `undefined` if the bytes are not a finite number. */
 export function numberAt(bytes: Buffer, start: number, end: number): number | undefined {

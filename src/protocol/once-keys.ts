@@ -6,9 +6,9 @@
  * These keys begin with the bytes `ff ff ff`, which no UTF-8 string does. Range reads skip them,
  * unless the range itself starts among them.
  */
-import { type ByteRange, bufferOf } from './bytes.js';
-import { hashOf } from './expected-value.js';
-import { utf8Of } from './text.js';
+import { type ByteRange, bufferOf } from './bytes.ts';
+import { hashOf } from './expected-value.ts';
+import { utf8Of } from './text.ts';
 
 /** The prefix of all record keys. */
 export const onceStart: Buffer = Buffer.from('\xff\xff\xffonce/', 'latin1');

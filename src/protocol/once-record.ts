@@ -10,14 +10,14 @@
  * until the state machine fills it in (`spliceResult`). The command's arguments are `ttlMs`, the
  * codec's index in `codecNames`, `valueBytesMax`, and a bit mask of `onceFlags`.
  */
-import { isRaftError } from '../base/errors.js';
-import { bufferOf, bytesIn, copyBytes, plainBytesOf } from './bytes.js';
-import { type Codec, codecs } from './codecs.js';
-import { type EncodingRules, format7Rules, userRules } from './encoding/rules.js';
-import { hashTextOf } from './expected-value.js';
-import type { Outcome } from './outcome.js';
-import { writeUtf8 } from './text.js';
-import { type Value, valueToBytes } from './value.js';
+import { isRaftError } from '../base/errors.ts';
+import { bufferOf, bytesIn, copyBytes, plainBytesOf } from './bytes.ts';
+import { type Codec, codecs } from './codecs.ts';
+import { type EncodingRules, format7Rules, userRules } from './encoding/rules.ts';
+import { hashTextOf } from './expected-value.ts';
+import type { Outcome } from './outcome.ts';
+import { writeUtf8 } from './text.ts';
+import { type Value, valueToBytes } from './value.ts';
 
 export interface OnceRecord<Result = Value> {
   /** The name of the store method that used the idempotency key. */

@@ -15,7 +15,7 @@
  * The channel has no timers. A frame without a part also reveals a gap, so the client calls `probe`
  * when it has received nothing for a while.
  */
-import type { ByteRange } from './bytes.js';
+import type { ByteRange } from './bytes.ts';
 
 const channelHeaderBytes = 24;
 

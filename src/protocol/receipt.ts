@@ -10,7 +10,7 @@
  *
  *     firstIndex f64 | term f64 | lastIndex f64 | boot u32 | 12 zero bytes | crc u32
  */
-import { crc32 } from '../base/runtime/builtins.js';
+import { crc32 } from '../base/runtime/builtins.ts';
 
 export interface LogPosition {
   readonly index: number;

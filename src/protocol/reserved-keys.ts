@@ -11,8 +11,8 @@
  * the list needs new rules (`currentRules`) that keep this list for older entries. The engines
  * themselves hide idempotency records (`once-keys.ts`).
  */
-import type { KeySpan } from './batch-writer.js';
-import { afterPrefix, beginsWith } from './prefix.js';
+import type { KeySpan } from './batch-writer.ts';
+import { afterPrefix, beginsWith } from './prefix.ts';
 
 /** The reserved prefixes of all releases, in key order. */
 export const reservedPrefixes = {

@@ -28,11 +28,11 @@
  * (`causes.ts`). `bytes` does not include them, so clients of earlier releases skip them, and they
  * are not stored with the responses that sessions cache for retries.
  */
-import { bugError, RaftError } from '../base/errors.js';
-import { type ByteRange, copyBytes, viewOf } from './bytes.js';
-import { causeIn, causeMark, encodeCause } from './causes.js';
-import { identityBytes, roundUp } from './command.js';
-import { type Outcome, outcome } from './outcome.js';
+import { bugError, RaftError } from '../base/errors.ts';
+import { type ByteRange, copyBytes, viewOf } from './bytes.ts';
+import { causeIn, causeMark, encodeCause } from './causes.ts';
+import { identityBytes, roundUp } from './command.ts';
+import { type Outcome, outcome } from './outcome.ts';
 
 const headerBytes = 24;
 const outcomeBytes = 8;

@@ -8,11 +8,11 @@
  * regardless of their earlier history and of the commands that they apply while the snapshot is
  * being read.
  */
-import { RaftError } from '../base/errors.js';
-import { viewOf } from './bytes.js';
-import { roundUp } from './command.js';
-import { format7Rules } from './encoding/rules.js';
-import { decodeValue, encodeValue, type Value, valueByteLength } from './value.js';
+import { RaftError } from '../base/errors.ts';
+import { viewOf } from './bytes.ts';
+import { roundUp } from './command.ts';
+import { format7Rules } from './encoding/rules.ts';
+import { decodeValue, encodeValue, type Value, valueByteLength } from './value.ts';
 
 /**
  * A point-in-time snapshot of a state machine, which can keep applying commands while the snapshot

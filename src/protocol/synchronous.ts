@@ -1,7 +1,7 @@
 /** Enforces the rule that the factory and the methods of a custom state machine are synchronous. */
 import { isPromise } from 'node:util/types';
-import { RaftError } from '../base/errors.js';
-import { isThenable } from '../base/runtime/promises.js';
+import { RaftError } from '../base/errors.ts';
+import { isThenable } from '../base/runtime/promises.ts';
 
 /** The functions that the module of a state machine provides. */
 export type MachineFunction = 'createStateMachine' | 'apply' | 'query' | 'snapshot' | 'restore';

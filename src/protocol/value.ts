@@ -12,17 +12,17 @@
  */
 import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../base/errors.js';
-import { type ByteRange, bufferCopyOf, bufferOf, copyBytes, copyOf, ownBufferOf } from './bytes.js';
-import { ByteReader } from './encoding/byte-reader.js';
-import { ByteWriter } from './encoding/byte-writer.js';
-import { bytesOfView } from './encoding/kind.js';
-import { Pattern } from './encoding/parts.js';
-import { readPlain } from './encoding/plain-reader.js';
-import { writePlain } from './encoding/plain-writer.js';
-import { type EncodingRules, format7Rules, userRules } from './encoding/rules.js';
-import { readStructured } from './encoding/structured-reader.js';
-import { StructuredWriter } from './encoding/structured-writer.js';
+import { RaftError } from '../base/errors.ts';
+import { type ByteRange, bufferCopyOf, bufferOf, copyBytes, copyOf, ownBufferOf } from './bytes.ts';
+import { ByteReader } from './encoding/byte-reader.ts';
+import { ByteWriter } from './encoding/byte-writer.ts';
+import { bytesOfView } from './encoding/kind.ts';
+import { Pattern } from './encoding/parts.ts';
+import { readPlain } from './encoding/plain-reader.ts';
+import { writePlain } from './encoding/plain-writer.ts';
+import { type EncodingRules, format7Rules, userRules } from './encoding/rules.ts';
+import { readStructured } from './encoding/structured-reader.ts';
+import { StructuredWriter } from './encoding/structured-writer.ts';
 import {
   markBuffers,
   readTag,
@@ -35,14 +35,14 @@ import {
   tagUtf8,
   tagUtf16,
   tagV8,
-} from './encoding/tags.js';
-import { readV8Value } from './encoding/v8-value.js';
+} from './encoding/tags.ts';
+import { readV8Value } from './encoding/v8-value.ts';
 import {
   anyValueBytesMax,
   checkValueSize,
   notCloneable,
   valueTooLarge,
-} from './encoding/value-errors.js';
+} from './encoding/value-errors.ts';
 import {
   asciiOf,
   isWellFormed,
@@ -51,7 +51,7 @@ import {
   readUtf16,
   writeUtf8,
   writeUtf16,
-} from './text.js';
+} from './text.ts';
 
 /**
  * A value that can be stored: a primitive, a plain object, an array, or one of the built-in types

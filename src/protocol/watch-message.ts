@@ -18,8 +18,8 @@
  * `covered` is the revision up to which watches have received all their changes: in a request, the
  * watches that the node already knows, and in a report, those with ids up to `last id`.
  */
-import { EntryReader } from './entry.js';
-import type { PieceBuffer } from './snapshot-format.js';
+import { EntryReader } from './entry.ts';
+import type { PieceBuffer } from './snapshot-format.ts';
 
 /** A key as a latin1 string, with one character per byte. Such strings sort in byte order. */
 export type KeyString = string;

@@ -4,9 +4,9 @@
  * has saved. The caller may then discard the entries that are both applied and in that snapshot.
  * Sending a snapshot to a follower is in `snapshot.ts`.
  */
-import { assert } from './assert.js';
-import { compactThrough } from './log.js';
-import { type RaftState, type SnapshotPosition, savedSnapshot } from './state.js';
+import { assert } from './assert.ts';
+import { compactThrough } from './log.ts';
+import { type RaftState, type SnapshotPosition, savedSnapshot } from './state.ts';
 
 export function recordApplied(state: RaftState, index: number): void {
   assert(

@@ -9,12 +9,12 @@
  * request's term is adopted. The last few rejections are recorded with their reasons, for
  * diagnostics only.
  */
-import { isVoter } from './configuration.js';
-import { lastIndex, lastTerm } from './log.js';
-import type { MessageOf } from './message.js';
-import { send, sendAfterDurable } from './outbox.js';
-import type { VoteRefusal } from './ready.js';
-import { hasRecentLeaderContact, type RaftState } from './state.js';
+import { isVoter } from './configuration.ts';
+import { lastIndex, lastTerm } from './log.ts';
+import type { MessageOf } from './message.ts';
+import { send, sendAfterDurable } from './outbox.ts';
+import type { VoteRefusal } from './ready.ts';
+import { hasRecentLeaderContact, type RaftState } from './state.ts';
 
 /** How many of the most recent vote rejections are kept for `Raft.election`. */
 const refusalsMax = 8;

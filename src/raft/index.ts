@@ -145,17 +145,17 @@
 //     membership/, quorum.ts    joint consensus, and counting majorities
 //     reads/                    ReadIndex and lease reads
 //     quiescence.ts             the clocks, and idling without heartbeats
-export { InvariantError } from './assert.js';
-export type { Configuration, ConfigurationOptions, RaftMembership } from './configuration.js';
+export { InvariantError } from './assert.ts';
+export type { Configuration, ConfigurationOptions, RaftMembership } from './configuration.ts';
 export {
   type ChangeRefusal,
   type ChangeResult,
   changeConfiguration,
   leaveJoint,
   type MemberChange,
-} from './membership/change.js';
-export type { ChangeOptions } from './membership/reconfiguration.js';
-export type * from './message.js';
-export type { RaftOptions, RecoveredLog } from './options.js';
-export { Raft, type TickOptions } from './raft.js';
-export type * from './ready.js';
+} from './membership/change.ts';
+export type { ChangeOptions } from './membership/reconfiguration.ts';
+export type * from './message.ts';
+export type { RaftOptions, RecoveredLog } from './options.ts';
+export { Raft, type TickOptions } from './raft.ts';
+export type * from './ready.ts';

@@ -12,10 +12,10 @@
  * compact: one number per entry (a running total of payload bytes), run-length encoded terms, and
  * full headers only for the rare entries that are not commands. Other headers are built on demand.
  */
-import { assert } from './assert.js';
-import { membershipOfSnapshot, noMembership, type RaftMembership } from './configuration.js';
-import type { Entry, EntryHeader } from './message.js';
-import type { RecoveredLog } from './options.js';
+import { assert } from './assert.ts';
+import { membershipOfSnapshot, noMembership, type RaftMembership } from './configuration.ts';
+import type { Entry, EntryHeader } from './message.ts';
+import type { RecoveredLog } from './options.ts';
 
 /** A maximal run of consecutive entries with the same term. Terms never decrease along the log. */
 interface TermRun {

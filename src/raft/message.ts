@@ -11,7 +11,7 @@
  * identifies the entries or the snapshot part to send, and the caller adds the bytes when it
  * encodes the message. A `Message`, which the core receives, includes the bytes.
  */
-import type { Configuration, NodeId, RaftMembership } from './configuration.js';
+import type { Configuration, NodeId, RaftMembership } from './configuration.ts';
 
 export type { NodeId };
 

@@ -13,8 +13,8 @@ import {
   membershipOfSnapshot,
   noMembership,
   type RaftMembership,
-} from './configuration.js';
-import type { EntryHeader, HardState, NodeId } from './message.js';
+} from './configuration.ts';
+import type { EntryHeader, HardState, NodeId } from './message.ts';
 
 /**
  * A description of a node's stored log and snapshot, which you pass to `Raft` after a restart. It

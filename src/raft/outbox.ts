@@ -6,9 +6,9 @@
  * - `messagesAfterDurable` vouch for the node's term, vote or log, so the caller must hold them
  *   back until the batch is on stable storage.
  */
-import { lastIndex } from './log.js';
-import type { MessageBody, NodeId, OutboundMessage } from './message.js';
-import type { RaftState } from './state.js';
+import { lastIndex } from './log.ts';
+import type { MessageBody, NodeId, OutboundMessage } from './message.ts';
+import type { RaftState } from './state.ts';
 
 /** Queues a message that may be sent immediately, because it does not depend on a disk write. */
 export function send(state: RaftState, to: NodeId, body: MessageBody, term?: number): void {

@@ -18,9 +18,9 @@
  *     ├──────────────────┼──────────────────┼─────────────┤
  *                    matchIndex        nextIndex - 1   lastIndex
  */
-import type { RaftMembership } from './configuration.js';
-import { bytesBetween, type Log, lastIndex } from './log.js';
-import type { NodeId } from './message.js';
+import type { RaftMembership } from './configuration.ts';
+import { bytesBetween, type Log, lastIndex } from './log.ts';
+import type { NodeId } from './message.ts';
 
 /**
  * How a leader replicates to a peer. In `probe`, it searches for the point where the two logs

@@ -18,8 +18,8 @@
  * rejects other candidates. Read leases use a separate clock that never pauses (`timers.leaseNow`),
  * so they expire during quiescence.
  */
-import { lastIndex } from './log.js';
-import type { LeaderState, RaftState } from './state.js';
+import { lastIndex } from './log.ts';
+import type { LeaderState, RaftState } from './state.ts';
 
 /**
  * Advances the clocks without firing timers. While the node is quiescent, only the lease clock

@@ -5,8 +5,8 @@
  * A quorum is a majority of a configuration's voters. In a joint configuration, it must include a
  * majority of both the new and the outgoing voters (§6). Learners never count.
  */
-import type { Configuration } from './configuration.js';
-import type { NodeId } from './message.js';
+import type { Configuration } from './configuration.ts';
+import type { NodeId } from './message.ts';
 
 export type VoteResult = 'won' | 'lost' | 'pending';
 

@@ -10,16 +10,16 @@
  * functions in the neighboring files.
  */
 
-import { compact, recordApplied, recordSnapshot } from './compaction.js';
-import type { Configuration, RaftMembership } from './configuration.js';
-import { indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.js';
-import type { MemberChange } from './membership/change.js';
-import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.js';
-import type { Message, NodeId } from './message.js';
-import { type RaftOptions, resolveOptions } from './options.js';
-import { dueTicks, elapse, endQuiescence } from './quiescence.js';
-import { holdsLease } from './reads/lease.js';
-import { queueRead } from './reads/read-index.js';
+import { compact, recordApplied, recordSnapshot } from './compaction.ts';
+import type { Configuration, RaftMembership } from './configuration.ts';
+import { indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.ts';
+import type { MemberChange } from './membership/change.ts';
+import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.ts';
+import type { Message, NodeId } from './message.ts';
+import { type RaftOptions, resolveOptions } from './options.ts';
+import { dueTicks, elapse, endQuiescence } from './quiescence.ts';
+import { holdsLease } from './reads/lease.ts';
+import { queueRead } from './reads/read-index.ts';
 import type {
   ElectionStatus,
   ProposeChangeResult,
@@ -29,22 +29,22 @@ import type {
   Ready,
   Role,
   TransferResult,
-} from './ready.js';
-import { confirmDurable, isReadyDue, takeReady } from './ready-builder.js';
-import { handleUnreachable } from './replication.js';
-import { campaign } from './roles/candidate.js';
-import { tickElection } from './roles/follower.js';
-import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.js';
-import { handleLeaderEnded } from './roles/succession.js';
-import { completeInstall, oldestTransfer, rejectInstall, restartTransfer } from './snapshot.js';
+} from './ready.ts';
+import { confirmDurable, isReadyDue, takeReady } from './ready-builder.ts';
+import { handleUnreachable } from './replication.ts';
+import { campaign } from './roles/candidate.ts';
+import { tickElection } from './roles/follower.ts';
+import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.ts';
+import { handleLeaderEnded } from './roles/succession.ts';
+import { completeInstall, oldestTransfer, rejectInstall, restartTransfer } from './snapshot.ts';
 import {
   createState,
   hasRecentLeaderContact,
   type RaftState,
   type SnapshotPosition,
-} from './state.js';
-import { electionOf, recentlyActivePeers, statusOf } from './status.js';
-import { step } from './step.js';
+} from './state.ts';
+import { electionOf, recentlyActivePeers, statusOf } from './status.ts';
+import { step } from './step.ts';
 
 /** The options of `Raft.tick`, which tell the node whether the cluster is idle. */
 export interface TickOptions {

@@ -10,14 +10,14 @@
  * a write has completed, it counts the node's own vote and its own copy of the entries.
  */
 
-import { takeNewEntries, termAt } from './log.js';
-import { advanceChange, isChangeDue } from './membership/reconfiguration.js';
-import { isReadRequestDue, sendReadRequest } from './reads/read-index.js';
-import type { Leadership, Ready } from './ready.js';
-import { advanceCommit, areAppendsDue, sendAppends } from './replication.js';
-import { recordOwnVote } from './roles/candidate.js';
-import { dropObsoleteSnapshotParts } from './snapshot.js';
-import { createOutbox, hardStateOf, type RaftState } from './state.js';
+import { takeNewEntries, termAt } from './log.ts';
+import { advanceChange, isChangeDue } from './membership/reconfiguration.ts';
+import { isReadRequestDue, sendReadRequest } from './reads/read-index.ts';
+import type { Leadership, Ready } from './ready.ts';
+import { advanceCommit, areAppendsDue, sendAppends } from './replication.ts';
+import { recordOwnVote } from './roles/candidate.ts';
+import { dropObsoleteSnapshotParts } from './snapshot.ts';
+import { createOutbox, hardStateOf, type RaftState } from './state.ts';
 
 /** Whether there is pending work, that is, whether `takeReady` would return a non-empty batch. */
 export function isReadyDue(state: RaftState): boolean {

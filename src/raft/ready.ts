@@ -7,10 +7,10 @@
  * reports for monitoring.
  */
 
-import type { RaftMembership } from './configuration.js';
-import type { ChangeRefusal } from './membership/change.js';
-import type { Entry, HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
-import type { ProgressState } from './progress.js';
+import type { RaftMembership } from './configuration.ts';
+import type { ChangeRefusal } from './membership/change.ts';
+import type { Entry, HardState, NodeId, OutboundMessage, SnapshotPart } from './message.ts';
+import type { ProgressState } from './progress.ts';
 
 /**
  * The role of a node. A pre-candidate is checking whether it could win an election before it

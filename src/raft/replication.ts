@@ -11,7 +11,7 @@
  * "Sending" only queues a message for the caller's next `Ready` batch. An AppendEntries holds entry
  * headers, and the caller adds the payloads.
  */
-import { assert } from './assert.js';
+import { assert } from './assert.ts';
 import {
   headersFrom,
   type Log,
@@ -19,18 +19,18 @@ import {
   lastPossibleMatch,
   type Position,
   termAt,
-} from './log.js';
-import type { MessageOf, NodeId } from './message.js';
-import { send } from './outbox.js';
-import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
-import { quorumValue } from './quorum.js';
-import { recordAcknowledgement, recordLoss } from './retransmission.js';
+} from './log.ts';
+import type { MessageOf, NodeId } from './message.ts';
+import { send } from './outbox.ts';
+import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.ts';
+import { quorumValue } from './quorum.ts';
+import { recordAcknowledgement, recordLoss } from './retransmission.ts';
 import {
   handleRejectionDuringTransfer,
   sendSnapshotPart,
   startSnapshotTransfer,
-} from './snapshot.js';
-import { type LeaderState, type RaftState, recordPeerContact } from './state.js';
+} from './snapshot.ts';
+import { type LeaderState, type RaftState, recordPeerContact } from './state.ts';
 
 /** Whether `sendAppends` has anything to send to any peer. */
 export function areAppendsDue(state: RaftState, { progress }: LeaderState): boolean {

@@ -16,10 +16,10 @@
  * leader sends checks, and resends the part when one is rejected. The rejection does not name the
  * missing part, so on a very slow link a part may be sent twice although nothing was lost.
  */
-import type { MessageOf } from './message.js';
-import type { Progress } from './progress.js';
-import { checkOverduePart } from './snapshot.js';
-import type { RaftState } from './state.js';
+import type { MessageOf } from './message.ts';
+import type { Progress } from './progress.ts';
+import { checkOverduePart } from './snapshot.ts';
+import type { RaftState } from './state.ts';
 
 /** How much one loss adds to `lossScore`. This many deliveries without a resend cancel it out. */
 const lossWeight = 8;

@@ -14,20 +14,20 @@
  * offset that the follower needs next, so a transfer survives lost messages. A transfer restarts
  * from offset 0 if the leader changes, because two nodes may serialize the same state differently.
  */
-import { assert } from './assert.js';
-import type { RaftMembership } from './configuration.js';
-import { restoreLog } from './log.js';
-import { adoptConfiguration } from './membership/adoption.js';
-import type { MessageOf } from './message.js';
-import { acknowledge, send, sendAfterDurable } from './outbox.js';
-import { becomeProbe, type Progress } from './progress.js';
+import { assert } from './assert.ts';
+import type { RaftMembership } from './configuration.ts';
+import { restoreLog } from './log.ts';
+import { adoptConfiguration } from './membership/adoption.ts';
+import type { MessageOf } from './message.ts';
+import { acknowledge, send, sendAfterDurable } from './outbox.ts';
+import { becomeProbe, type Progress } from './progress.ts';
 import {
   type RaftState,
   recordPeerContact,
   type SavedSnapshot,
   type SnapshotPosition,
   savedSnapshot,
-} from './state.js';
+} from './state.ts';
 
 /** Leader: starts a snapshot transfer to a peer that needs compacted entries. */
 export function startSnapshotTransfer(

@@ -7,13 +7,13 @@
  * owns it. "The caller" is the code that drives the core and does its I/O. It receives its work in
  * `Ready` batches, which are built from `outbox` and tracked in `handed`.
  */
-import { assert } from './assert.js';
-import type { Configuration, RaftMembership } from './configuration.js';
-import { createLog, type Log, lastIndex, lastTerm, membershipAt, newestMembership } from './log.js';
-import type { HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
-import type { ResolvedRaftOptions } from './options.js';
-import type { Progress } from './progress.js';
-import type { ConfirmedRead, Leadership, Role, VoteRefusal } from './ready.js';
+import { assert } from './assert.ts';
+import type { Configuration, RaftMembership } from './configuration.ts';
+import { createLog, type Log, lastIndex, lastTerm, membershipAt, newestMembership } from './log.ts';
+import type { HardState, NodeId, OutboundMessage, SnapshotPart } from './message.ts';
+import type { ResolvedRaftOptions } from './options.ts';
+import type { Progress } from './progress.ts';
+import type { ConfirmedRead, Leadership, Role, VoteRefusal } from './ready.ts';
 
 export interface RaftState {
   readonly id: NodeId;

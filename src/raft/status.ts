@@ -4,13 +4,13 @@
  * never modify it.
  */
 
-import { lastIndex, lastTerm } from './log.js';
-import { mayCampaign } from './membership/adoption.js';
-import type { NodeId } from './message.js';
-import { inflight } from './progress.js';
-import { dueTicks } from './quiescence.js';
-import type { ElectionStatus, ProgressStatus, RaftStatus } from './ready.js';
-import type { LeaderState, RaftState } from './state.js';
+import { lastIndex, lastTerm } from './log.ts';
+import { mayCampaign } from './membership/adoption.ts';
+import type { NodeId } from './message.ts';
+import { inflight } from './progress.ts';
+import { dueTicks } from './quiescence.ts';
+import type { ElectionStatus, ProgressStatus, RaftStatus } from './ready.ts';
+import type { LeaderState, RaftState } from './state.ts';
 
 export function statusOf(state: RaftState): RaftStatus {
   const { log, votedFor, leaderId, leadership } = state;

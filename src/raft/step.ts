@@ -9,33 +9,33 @@
  * 4. Call the handler, which can assume that the message is not from an earlier term.
  */
 
-import { isMember } from './configuration.js';
+import { isMember } from './configuration.ts';
 import {
   handlePreVoteRequest,
   handleRequestVote,
   isDisruptiveNonVoter,
   isLeaderProtected,
   rejectVote,
-} from './election.js';
-import { isResponse, type Message, type MessageKind, type MessageOf } from './message.js';
-import { endQuiescence } from './quiescence.js';
-import { handleReadIndex, handleReadIndexResponse, rejectRead } from './reads/read-index.js';
-import { handleAppendResponse } from './replication.js';
+} from './election.ts';
+import { isResponse, type Message, type MessageKind, type MessageOf } from './message.ts';
+import { endQuiescence } from './quiescence.ts';
+import { handleReadIndex, handleReadIndexResponse, rejectRead } from './reads/read-index.ts';
+import { handleAppendResponse } from './replication.ts';
 import {
   campaignAsSuccessor,
   handlePreVoteResponse,
   handleVoteResponse,
-} from './roles/candidate.js';
+} from './roles/candidate.ts';
 import {
   handleAppendEntries,
   handleHeartbeat,
   rejectAppend,
   respondToHeartbeat,
-} from './roles/follower.js';
-import { handleHeartbeatResponse } from './roles/leader.js';
-import { becomeFollower, followLeader } from './roles/transition.js';
-import { handleInstallSnapshot, handleSnapshotResponse, requestSnapshotPart } from './snapshot.js';
-import type { RaftState } from './state.js';
+} from './roles/follower.ts';
+import { handleHeartbeatResponse } from './roles/leader.ts';
+import { becomeFollower, followLeader } from './roles/transition.ts';
+import { handleInstallSnapshot, handleSnapshotResponse, requestSnapshotPart } from './snapshot.ts';
+import type { RaftState } from './state.ts';
 
 /** Handles one message from a peer. Any response is queued in `state.outbox`. */
 export function step(state: RaftState, message: Message): void {

@@ -14,10 +14,10 @@
  * - A snapshot is about to free space. The leader responds with `log-full`, and the client retries.
  */
 
-import { isOneBatch } from '../protocol/batch-check.js';
-import { BatchReader } from '../protocol/batch-reader.js';
-import { BatchWriter } from '../protocol/batch-writer.js';
-import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
+import { isOneBatch } from '../protocol/batch-check.ts';
+import { BatchReader } from '../protocol/batch-reader.ts';
+import { BatchWriter } from '../protocol/batch-writer.ts';
+import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.ts';
 import {
   appendIdentity,
   batchField,
@@ -26,14 +26,14 @@ import {
   firstFlagsOffset,
   op,
   roundUp,
-} from '../protocol/command.js';
-import type { RejectionReason } from '../protocol/frames.js';
-import { hasQuorum } from '../raft/quorum.js';
-import { type Quota, storeBytesDefault } from '../state-machine/capacity.js';
-import { mayAdd } from '../state-machine/commands/quota.js';
-import type { ReplicaOptions } from './replica-options.js';
-import type { LogSpace } from './snapshots/log-space.js';
-import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
+} from '../protocol/command.ts';
+import type { RejectionReason } from '../protocol/frames.ts';
+import { hasQuorum } from '../raft/quorum.ts';
+import { type Quota, storeBytesDefault } from '../state-machine/capacity.ts';
+import { mayAdd } from '../state-machine/commands/quota.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { LogSpace } from './snapshots/log-space.ts';
+import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.ts';
 
 const defaultQuota: Quota = {
   bytesMax: storeBytesDefault,

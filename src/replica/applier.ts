@@ -9,18 +9,18 @@
  * (`Pace`).
  */
 
-import type { SnapshotReader } from '../protocol/snapshot-format.js';
-import { isVoter } from '../raft/configuration.js';
-import type { NodeId, SnapshotPart } from '../raft/index.js';
-import type { Work } from '../state-machine/work.js';
-import type { SnapshotSink } from '../storage/storage.js';
-import { DigestCheck } from './corruption/digest-check.js';
-import type { Proposals } from './proposals.js';
-import type { ReplicaOptions } from './replica-options.js';
-import type { Replies } from './replies.js';
-import type { Checkpoint } from './snapshots/checkpoint.js';
-import { costOf, type Pace } from './snapshots/pace.js';
-import { replaceState } from './snapshots/snapshot-reader.js';
+import type { SnapshotReader } from '../protocol/snapshot-format.ts';
+import { isVoter } from '../raft/configuration.ts';
+import type { NodeId, SnapshotPart } from '../raft/index.ts';
+import type { Work } from '../state-machine/work.ts';
+import type { SnapshotSink } from '../storage/storage.ts';
+import { DigestCheck } from './corruption/digest-check.ts';
+import type { Proposals } from './proposals.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { Replies } from './replies.ts';
+import type { Checkpoint } from './snapshots/checkpoint.ts';
+import { costOf, type Pace } from './snapshots/pace.ts';
+import { replaceState } from './snapshots/snapshot-reader.ts';
 
 /**
  * The number of snapshot bytes that take as long to load as one apply step (about one key change).

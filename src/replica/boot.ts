@@ -17,28 +17,28 @@
  * - `bounds` are internal batch sizes and work limits, which no user option changes.
  */
 
-import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../base/memory/member-table.js';
-import { Prng } from '../base/prng.js';
-import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.js';
-import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';
-import { type HistoryLimits, historyLimitsOf } from '../state-machine/keys/history.js';
-import { type ReceiptStore, Receipts } from '../state-machine/receipts.js';
-import type { StoreLimits } from '../state-machine/settings.js';
-import { StateMachine, type StateMachineOptions } from '../state-machine/state-machine.js';
-import type { Storage } from '../storage/storage.js';
-import { type NodeBounds, nodeBounds } from './bounds.js';
-import type { Exchange } from './channel.js';
+import type { ActorId } from '../actor/space.ts';
+import type { Member, MemberTable } from '../base/memory/member-table.ts';
+import { Prng } from '../base/prng.ts';
+import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.ts';
+import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.ts';
+import { type HistoryLimits, historyLimitsOf } from '../state-machine/keys/history.ts';
+import { type ReceiptStore, Receipts } from '../state-machine/receipts.ts';
+import type { StoreLimits } from '../state-machine/settings.ts';
+import { StateMachine, type StateMachineOptions } from '../state-machine/state-machine.ts';
+import type { Storage } from '../storage/storage.ts';
+import { type NodeBounds, nodeBounds } from './bounds.ts';
+import type { Exchange } from './channel.ts';
 import {
   checkReplay,
   leaderSettings,
   loggedSettings,
   trimEarlierVersions,
-} from './leader-settings.js';
-import { Replica } from './replica.js';
-import type { ReplicaLimits, ReplicaOptions } from './replica-options.js';
-import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
-import type { UsageOptions } from './usage-warning.js';
+} from './leader-settings.ts';
+import { Replica } from './replica.ts';
+import type { ReplicaLimits, ReplicaOptions } from './replica-options.ts';
+import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.ts';
+import type { UsageOptions } from './usage-warning.ts';
 
 /**
  * The store limits that a node writes to the log when it leads, and the limits of its own history.

@@ -3,8 +3,8 @@
  * may do. No user option changes them. They are collected in one object so that the simulator can
  * substitute tiny values and reach the edge cases.
  */
-import { type StoreBounds, storeBounds } from '../state-machine/bounds.js';
-import { pieceLimits } from '../state-machine/snapshot/contents-snapshot.js';
+import { type StoreBounds, storeBounds } from '../state-machine/bounds.ts';
+import { pieceLimits } from '../state-machine/snapshot/contents-snapshot.ts';
 
 export interface NodeBounds extends StoreBounds {
   /**

@@ -7,8 +7,8 @@
  * The simulator has its own implementation. Each link has two lanes, so that small control messages
  * never wait behind bulk data.
  */
-import type { Lane, Refusal } from '../actor/mailbox/link.js';
-import type { ActorId } from '../actor/space.js';
+import type { Lane, Refusal } from '../actor/mailbox/link.ts';
+import type { ActorId } from '../actor/space.ts';
 
 /** The sending end of the link to one other actor. */
 export interface Channel {

@@ -12,35 +12,35 @@
  *   trims the log, `UsageMonitor` tracks free space, and `Pace` throttles background work.
  */
 
-import type { ActorId } from '../actor/space.js';
-import { Admission } from './admission.js';
-import { Applier } from './applier.js';
-import { DuplicateFilter } from './duplicate-filter.js';
-import { Forwards } from './forwards.js';
-import { KnownLeader } from './known-leader.js';
-import { LeaderHints } from './leader-hint.js';
-import { LeaseExpiry } from './leases/lease-expiry.js';
-import { LockNotifier } from './leases/lock-notifier.js';
-import { PeerOwners } from './leases/peer-owners.js';
-import { LeaderChanges } from './membership/leader-changes.js';
-import { NodeClock } from './node-clock.js';
-import { PeerSender } from './peer-sender.js';
-import { PendingNotices } from './pending-notices.js';
-import { Proposals } from './proposals.js';
-import { Proposer } from './proposer.js';
-import { ReadGate } from './read-gate.js';
-import { Reads } from './reads.js';
-import type { ReplicaOptions } from './replica-options.js';
-import { Replies } from './replies.js';
-import { Checkpoint } from './snapshots/checkpoint.js';
-import { IdleEntries } from './snapshots/idle-entries.js';
-import { LogSpace } from './snapshots/log-space.js';
-import { Pace } from './snapshots/pace.js';
-import { StorageMaintenance } from './storage-maintenance.js';
-import { UsageMonitor } from './usage-monitor.js';
-import { Wakes } from './wakes.js';
-import { Watches } from './watches/watches.js';
-import { WriteHold } from './write-hold.js';
+import type { ActorId } from '../actor/space.ts';
+import { Admission } from './admission.ts';
+import { Applier } from './applier.ts';
+import { DuplicateFilter } from './duplicate-filter.ts';
+import { Forwards } from './forwards.ts';
+import { KnownLeader } from './known-leader.ts';
+import { LeaderHints } from './leader-hint.ts';
+import { LeaseExpiry } from './leases/lease-expiry.ts';
+import { LockNotifier } from './leases/lock-notifier.ts';
+import { PeerOwners } from './leases/peer-owners.ts';
+import { LeaderChanges } from './membership/leader-changes.ts';
+import { NodeClock } from './node-clock.ts';
+import { PeerSender } from './peer-sender.ts';
+import { PendingNotices } from './pending-notices.ts';
+import { Proposals } from './proposals.ts';
+import { Proposer } from './proposer.ts';
+import { ReadGate } from './read-gate.ts';
+import { Reads } from './reads.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import { Replies } from './replies.ts';
+import { Checkpoint } from './snapshots/checkpoint.ts';
+import { IdleEntries } from './snapshots/idle-entries.ts';
+import { LogSpace } from './snapshots/log-space.ts';
+import { Pace } from './snapshots/pace.ts';
+import { StorageMaintenance } from './storage-maintenance.ts';
+import { UsageMonitor } from './usage-monitor.ts';
+import { Wakes } from './wakes.ts';
+import { Watches } from './watches/watches.ts';
+import { WriteHold } from './write-hold.ts';
 
 export interface ReplicaComponents {
   readonly leader: KnownLeader;

@@ -9,9 +9,9 @@
  * which ones have arrived, as in RFC 4303 (§3.4.3). A request that is older than the window is
  * dropped too. Its sender gets no response, and so treats the outcome as unknown.
  */
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import type { ActorId } from '../actor/space.js';
-import { nodeBounds } from './bounds.js';
+import type { Frame } from '../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../actor/space.ts';
+import { nodeBounds } from './bounds.ts';
 
 /** Request ids run from 1 to just below this value, and then wrap around. */
 const idsEnd = 2 ** 31;

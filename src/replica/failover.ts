@@ -7,7 +7,7 @@
  * request therefore states that the leader has died, so that a node can grant its vote before the
  * supervisor's notification reaches it.
  */
-import type { NodeId } from '../raft/index.js';
+import type { NodeId } from '../raft/index.ts';
 
 interface Candidate {
   readonly id: NodeId;

@@ -7,11 +7,11 @@
  * leader's response, or responds with `in-doubt` (outcome unknown) if the leader changes or the
  * request times out.
  */
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import type { ActorId } from '../actor/space.js';
-import { clientFrame, partHeaderBytes } from '../protocol/frames.js';
-import type { Exchange } from './channel.js';
-import type { Origin, Replies } from './replies.js';
+import type { Frame } from '../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../actor/space.ts';
+import { clientFrame, partHeaderBytes } from '../protocol/frames.ts';
+import type { Exchange } from './channel.ts';
+import type { Origin, Replies } from './replies.ts';
 
 interface Forward extends Origin {
   readonly leader: ActorId;

@@ -15,26 +15,26 @@
  * `Replica.flush`.
  */
 
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import type { MemberTable } from '../base/memory/member-table.js';
-import { clientFrame, gatewayFrame } from '../protocol/frames.js';
-import type { NodeId, Raft } from '../raft/index.js';
-import { isResponse } from '../raft/message.js';
-import type { ReplicaComponents } from './components.js';
-import type { DuplicateFilter } from './duplicate-filter.js';
-import type { Forwards } from './forwards.js';
-import type { KnownLeader } from './known-leader.js';
-import type { LeaderHints } from './leader-hint.js';
-import type { LeaseExpiry } from './leases/lease-expiry.js';
-import type { PeerOwners } from './leases/peer-owners.js';
-import type { Proposer } from './proposer.js';
-import type { Reads } from './reads.js';
-import type { ReplicaOptions } from './replica-options.js';
-import { type Origin, originOf, type Replies } from './replies.js';
-import type { LogSpace } from './snapshots/log-space.js';
-import type { Wakes } from './wakes.js';
-import type { Watches } from './watches/watches.js';
-import { decodeMessage } from './wire.js';
+import type { Frame } from '../actor/mailbox/mailbox.ts';
+import type { MemberTable } from '../base/memory/member-table.ts';
+import { clientFrame, gatewayFrame } from '../protocol/frames.ts';
+import type { NodeId, Raft } from '../raft/index.ts';
+import { isResponse } from '../raft/message.ts';
+import type { ReplicaComponents } from './components.ts';
+import type { DuplicateFilter } from './duplicate-filter.ts';
+import type { Forwards } from './forwards.ts';
+import type { KnownLeader } from './known-leader.ts';
+import type { LeaderHints } from './leader-hint.ts';
+import type { LeaseExpiry } from './leases/lease-expiry.ts';
+import type { PeerOwners } from './leases/peer-owners.ts';
+import type { Proposer } from './proposer.ts';
+import type { Reads } from './reads.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import { type Origin, originOf, type Replies } from './replies.ts';
+import type { LogSpace } from './snapshots/log-space.ts';
+import type { Wakes } from './wakes.ts';
+import type { Watches } from './watches/watches.ts';
+import { decodeMessage } from './wire.ts';
 
 export class FrameRouter {
   readonly #options: ReplicaOptions;

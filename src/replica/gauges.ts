@@ -7,9 +7,9 @@
  * that stalls or dies never blocks readers. A reader retries if the number changed while it was
  * reading, so it never sees a partial update.
  */
-import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.js';
-import type { MemberTable } from '../base/memory/member-table.js';
-import type { NodeId, Role } from '../raft/index.js';
+import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.ts';
+import type { MemberTable } from '../base/memory/member-table.ts';
+import type { NodeId, Role } from '../raft/index.ts';
 
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
 

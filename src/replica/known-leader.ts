@@ -8,10 +8,10 @@
  * also resets the components. Until then, they can lag behind the core.
  */
 
-import type { ActorId } from '../actor/space.js';
-import type { MemberTable } from '../base/memory/member-table.js';
-import type { NodeId, Raft } from '../raft/index.js';
-import type { ReplicaOptions } from './replica-options.js';
+import type { ActorId } from '../actor/space.ts';
+import type { MemberTable } from '../base/memory/member-table.ts';
+import type { NodeId, Raft } from '../raft/index.ts';
+import type { ReplicaOptions } from './replica-options.ts';
 
 export class KnownLeader {
   /** Whether this node is the leader, as of the last processed `Ready`. */

@@ -2,9 +2,9 @@
  * Notifies a node's clients of the current leader and term, so that they can send their requests to
  * the leader directly. A client gets such a hint when it connects and whenever the leader changes.
  */
-import type { ActorId } from '../actor/space.js';
-import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
-import type { Replies } from './replies.js';
+import type { ActorId } from '../actor/space.ts';
+import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.ts';
+import type { Replies } from './replies.ts';
 
 export interface Leadership {
   readonly leader: ActorId | undefined;

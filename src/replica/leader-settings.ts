@@ -5,13 +5,13 @@
  *
  * Also checks at startup that the node's state machine versions are able to replay its stored log.
  */
-import { optionError } from '../base/options/options.js';
-import { BatchReader } from '../protocol/batch-reader.js';
-import { op } from '../protocol/command.js';
-import { valueByteLength } from '../protocol/value.js';
-import { loggedMachine } from '../state-machine/commands/logged-machine.js';
-import type { Machines } from '../state-machine/machine-host.js';
-import type { LoggedSettings } from '../state-machine/replay-check.js';
+import { optionError } from '../base/options/options.ts';
+import { BatchReader } from '../protocol/batch-reader.ts';
+import { op } from '../protocol/command.ts';
+import { valueByteLength } from '../protocol/value.ts';
+import { loggedMachine } from '../state-machine/commands/logged-machine.ts';
+import type { Machines } from '../state-machine/machine-host.ts';
+import type { LoggedSettings } from '../state-machine/replay-check.ts';
 import {
   currentRules,
   type MachineStamp,
@@ -19,9 +19,9 @@ import {
   type StoreSettings,
   settingsIn,
   storeLimitsOf,
-} from '../state-machine/settings.js';
-import type { StateMachine } from '../state-machine/state-machine.js';
-import type { Storage, StoredLog } from '../storage/storage.js';
+} from '../state-machine/settings.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
+import type { Storage, StoredLog } from '../storage/storage.ts';
 
 /** The space that an entry needs for the rest of the batch that contains the settings. */
 const batchOverheadBytes = 256;

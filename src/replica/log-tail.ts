@@ -4,14 +4,14 @@
  * `3 commands`. Also finds the entry of a recent write, which the dashboard highlights.
  */
 
-import { BatchReader } from '../protocol/batch-reader.js';
-import { op, opName } from '../protocol/command.js';
+import { BatchReader } from '../protocol/batch-reader.ts';
+import { op, opName } from '../protocol/command.ts';
 import {
   configurationText,
   decodeConfiguration,
   isConfiguration,
-} from '../protocol/configuration-entry.js';
-import type { StoredLog, StoredPayload } from '../storage/storage.js';
+} from '../protocol/configuration-entry.ts';
+import type { StoredLog, StoredPayload } from '../storage/storage.ts';
 
 /**
  * The result of `cluster.log`: a readable summary of the last entries of a node's Raft log. The

@@ -7,11 +7,11 @@
  * Snapshot parts are the exception: they are queued, and throttled by the node's budget for
  * background work (`Pace`).
  */
-import type { Entry, NodeId, OutboundMessage } from '../raft/index.js';
-import type { ReplicaOptions } from './replica-options.js';
-import { costOf, type Pace } from './snapshots/pace.js';
-import type { Wakes } from './wakes.js';
-import { encodeMessage, type MessageSource, type Outbound } from './wire.js';
+import type { Entry, NodeId, OutboundMessage } from '../raft/index.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import { costOf, type Pace } from './snapshots/pace.ts';
+import type { Wakes } from './wakes.ts';
+import { encodeMessage, type MessageSource, type Outbound } from './wire.ts';
 
 export class PeerSender {
   /**

@@ -5,10 +5,10 @@
  * saturated link or a slow disk, these copies would crowd out new writes. A `write-pending` notice
  * restarts the client's resend timer, but not the timeout of its call. Notices may be lost.
  */
-import { clientFrame } from '../protocol/frames.js';
-import type { Proposals } from './proposals.js';
-import type { ReplicaOptions } from './replica-options.js';
-import type { Replies } from './replies.js';
+import { clientFrame } from '../protocol/frames.ts';
+import type { Proposals } from './proposals.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { Replies } from './replies.ts';
 
 /** Just below the default heartbeat interval, which is the longest time between two ticks. */
 const intervalMs = 40;

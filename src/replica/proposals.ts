@@ -10,11 +10,11 @@
  *     │ taken for entries, not stored yet │ next entry │ free │
  *     0                                #start        #used
  */
-import { kindOfBatch } from '../protocol/batch-check.js';
-import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
-import { batchField } from '../protocol/command.js';
-import { nodeBounds } from './bounds.js';
-import type { Origin } from './replies.js';
+import { kindOfBatch } from '../protocol/batch-check.ts';
+import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.ts';
+import { batchField } from '../protocol/command.ts';
+import { nodeBounds } from './bounds.ts';
+import type { Origin } from './replies.ts';
 
 /**
  * An entry that was proposed and is not applied yet. `origins` has one item per batch, in payload

@@ -10,17 +10,17 @@
  * contains its time and settings, and lets replicas interpret the timestamps of later batches.
  */
 
-import { isOneBatch } from '../protocol/batch-check.js';
-import { type ByteRange, viewOf } from '../protocol/bytes.js';
-import type { RejectionReason } from '../protocol/frames.js';
-import type { StoreSettings } from '../state-machine/settings.js';
-import type { Admission } from './admission.js';
-import type { LeaseExpiry } from './leases/lease-expiry.js';
-import type { Proposals } from './proposals.js';
-import type { ReplicaParts } from './replica-options.js';
-import { nobody, type Origin, type Replies } from './replies.js';
-import type { LogSpace } from './snapshots/log-space.js';
-import { WriteOrder } from './write-order.js';
+import { isOneBatch } from '../protocol/batch-check.ts';
+import { type ByteRange, viewOf } from '../protocol/bytes.ts';
+import type { RejectionReason } from '../protocol/frames.ts';
+import type { StoreSettings } from '../state-machine/settings.ts';
+import type { Admission } from './admission.ts';
+import type { LeaseExpiry } from './leases/lease-expiry.ts';
+import type { Proposals } from './proposals.ts';
+import type { ReplicaParts } from './replica-options.ts';
+import { nobody, type Origin, type Replies } from './replies.ts';
+import type { LogSpace } from './snapshots/log-space.ts';
+import { WriteOrder } from './write-order.ts';
 
 export interface ProposerParts extends ReplicaParts {
   readonly settings: StoreSettings;

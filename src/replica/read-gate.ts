@@ -11,9 +11,9 @@
  * processes to be released. If it has replayed commands of custom state machines, it first logs
  * which code did so.
  */
-import type { LeaseExpiry } from './leases/lease-expiry.js';
-import type { Proposer } from './proposer.js';
-import type { ReplicaParts } from './replica-options.js';
+import type { LeaseExpiry } from './leases/lease-expiry.ts';
+import type { Proposer } from './proposer.ts';
+import type { ReplicaParts } from './replica-options.ts';
 
 export type ReadStage = 'following' | 'elected' | 'caught-up' | 'readable';
 

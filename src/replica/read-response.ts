@@ -6,13 +6,13 @@
  * If the values are large, the response covers only the first reads, and the client requests the
  * rest again.
  */
-import { isRaftError } from '../base/errors.js';
-import type { ByteRange } from '../protocol/bytes.js';
-import type { RejectionReason } from '../protocol/frames.js';
-import type { ReadTime } from '../state-machine/queries/query.js';
-import type { StateMachine } from '../state-machine/state-machine.js';
-import { type NodeBounds, nodeBounds } from './bounds.js';
-import type { Origin, Replies } from './replies.js';
+import { isRaftError } from '../base/errors.ts';
+import type { ByteRange } from '../protocol/bytes.ts';
+import type { RejectionReason } from '../protocol/frames.ts';
+import type { ReadTime } from '../state-machine/queries/query.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
+import { type NodeBounds, nodeBounds } from './bounds.ts';
+import type { Origin, Replies } from './replies.ts';
 
 /** A batch of reads, and the client that requested it. */
 export interface ReadRequest extends Origin {

@@ -12,14 +12,14 @@
  * Unless it is stale, a read that touches an expired key also waits until that key has been
  * deleted.
  */
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
-import { scannedKeyCount } from '../state-machine/queries/range-read.js';
-import type { NodeClock } from './node-clock.js';
-import type { ReadGate } from './read-gate.js';
-import { type ReadRequest, respondToRead } from './read-response.js';
-import type { ReplicaOptions } from './replica-options.js';
-import type { Origin, Replies } from './replies.js';
+import type { Frame } from '../actor/mailbox/mailbox.ts';
+import { consistencyCode, readHeaderBytes } from '../protocol/frames.ts';
+import { scannedKeyCount } from '../state-machine/queries/range-read.ts';
+import type { NodeClock } from './node-clock.ts';
+import type { ReadGate } from './read-gate.ts';
+import { type ReadRequest, respondToRead } from './read-response.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { Origin, Replies } from './replies.ts';
 
 interface Read extends ReadRequest {
   /** One of `consistencyCode`. */

@@ -17,23 +17,23 @@
  * sent the responses that are ready (`processBeforeResponses`).
  */
 
-import type { Raft, Ready } from '../raft/index.js';
-import type { Storage } from '../storage/storage.js';
-import type { Applier } from './applier.js';
-import type { ReplicaComponents } from './components.js';
-import type { Forwards } from './forwards.js';
-import type { KnownLeader } from './known-leader.js';
-import type { LeaderHints } from './leader-hint.js';
-import type { LeaderChanges } from './membership/leader-changes.js';
-import type { PeerSender } from './peer-sender.js';
-import type { Proposals } from './proposals.js';
-import type { Proposer } from './proposer.js';
-import type { ReadGate } from './read-gate.js';
-import type { Reads } from './reads.js';
-import type { ReplicaOptions } from './replica-options.js';
-import type { Replies } from './replies.js';
-import type { StorageMaintenance } from './storage-maintenance.js';
-import type { Wakes } from './wakes.js';
+import type { Raft, Ready } from '../raft/index.ts';
+import type { Storage } from '../storage/storage.ts';
+import type { Applier } from './applier.ts';
+import type { ReplicaComponents } from './components.ts';
+import type { Forwards } from './forwards.ts';
+import type { KnownLeader } from './known-leader.ts';
+import type { LeaderHints } from './leader-hint.ts';
+import type { LeaderChanges } from './membership/leader-changes.ts';
+import type { PeerSender } from './peer-sender.ts';
+import type { Proposals } from './proposals.ts';
+import type { Proposer } from './proposer.ts';
+import type { ReadGate } from './read-gate.ts';
+import type { Reads } from './reads.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { Replies } from './replies.ts';
+import type { StorageMaintenance } from './storage-maintenance.ts';
+import type { Wakes } from './wakes.ts';
 
 export class ReadyProcessor {
   /** How often this node has become a candidate or pre-candidate since it last started. */

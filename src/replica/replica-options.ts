@@ -4,19 +4,19 @@
  * and the replica passes them on to its components.
  */
 
-import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../base/memory/member-table.js';
-import type { Raft, RaftMembership, Ready } from '../raft/index.js';
-import type { Receipts } from '../state-machine/receipts.js';
-import type { StoreSettings } from '../state-machine/settings.js';
-import type { StateMachine } from '../state-machine/state-machine.js';
-import type { Storage } from '../storage/storage.js';
-import type { NodeBounds } from './bounds.js';
-import type { Exchange } from './channel.js';
-import type { DigestReport } from './corruption/digest-tally.js';
-import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
-import type { NodeClockOptions } from './node-clock.js';
-import type { UsageOptions } from './usage-warning.js';
+import type { ActorId } from '../actor/space.ts';
+import type { Member, MemberTable } from '../base/memory/member-table.ts';
+import type { Raft, RaftMembership, Ready } from '../raft/index.ts';
+import type { Receipts } from '../state-machine/receipts.ts';
+import type { StoreSettings } from '../state-machine/settings.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
+import type { Storage } from '../storage/storage.ts';
+import type { NodeBounds } from './bounds.ts';
+import type { Exchange } from './channel.ts';
+import type { DigestReport } from './corruption/digest-tally.ts';
+import type { LeaseExpiryOptions } from './leases/lease-expiry.ts';
+import type { NodeClockOptions } from './node-clock.ts';
+import type { UsageOptions } from './usage-warning.ts';
 
 /** The limits that follow from the cluster's options. Fixed internal limits are in `NodeBounds`. */
 export interface ReplicaLimits {

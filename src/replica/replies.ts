@@ -7,20 +7,20 @@
  * retried by `flush`. While a client has queued responses, the node stops reading its requests.
  * This backpressure keeps a slow client from growing the queue without limit.
  */
-import type { Lane } from '../actor/mailbox/link.js';
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import type { ActorId } from '../actor/space.js';
-import type { ByteRange } from '../protocol/bytes.js';
-import type { RejectionReason } from '../protocol/frames.js';
+import type { Lane } from '../actor/mailbox/link.ts';
+import type { Frame } from '../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../actor/space.ts';
+import type { ByteRange } from '../protocol/bytes.ts';
+import type { RejectionReason } from '../protocol/frames.ts';
 import {
   clientFrame,
   noActor,
   partHeaderBytes,
   rejectionBytes,
   rejectionCode,
-} from '../protocol/frames.js';
-import { type NodeBounds, nodeBounds } from './bounds.js';
-import type { Exchange } from './channel.js';
+} from '../protocol/frames.ts';
+import { type NodeBounds, nodeBounds } from './bounds.ts';
+import type { Exchange } from './channel.ts';
 
 /** The return address of a request: the actor that sent it, and its request id. */
 export interface Origin {

@@ -6,8 +6,8 @@
  * and so that it covers the writes of that iteration. If it ran earlier, a follower that is woken
  * only once per tick (`wakes.ts`) would need a second iteration, with a second sync.
  */
-import type { ReplicaOptions } from './replica-options.js';
-import type { UsageMonitor } from './usage-monitor.js';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { UsageMonitor } from './usage-monitor.ts';
 
 export class StorageMaintenance {
   /** Whether work remains, so that the node must wake up at its next tick. */

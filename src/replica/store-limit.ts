@@ -18,10 +18,10 @@ import {
   keyOverheadOf,
   type Quota,
   storeBytesDefault,
-} from '../state-machine/capacity.js';
-import { memoryBytesMax, pageBytes } from '../state-machine/memory/memory.js';
-import { recordOverheadOf } from '../state-machine/once-sizing.js';
-import type { ReplicaOptions } from './replica-options.js';
+} from '../state-machine/capacity.ts';
+import { memoryBytesMax, pageBytes } from '../state-machine/memory/memory.ts';
+import { recordOverheadOf } from '../state-machine/once-sizing.ts';
+import type { ReplicaOptions } from './replica-options.ts';
 
 /**
  * The logged limit changes in steps of 1/`limitSteps` of the maximum, so that it rarely has to be

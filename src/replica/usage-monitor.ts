@@ -8,13 +8,13 @@
  * (`admission.ts`).
  */
 
-import { isOnceShare } from '../protocol/once-keys.js';
-import type { NodeId } from '../raft/index.js';
-import type { DiskUsage } from '../storage/storage.js';
-import type { ReplicaOptions } from './replica-options.js';
-import type { Checkpoint } from './snapshots/checkpoint.js';
-import { StoreLimit } from './store-limit.js';
-import type { Resource } from './usage-warning.js';
+import { isOnceShare } from '../protocol/once-keys.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { DiskUsage } from '../storage/storage.ts';
+import type { ReplicaOptions } from './replica-options.ts';
+import type { Checkpoint } from './snapshots/checkpoint.ts';
+import { StoreLimit } from './store-limit.ts';
+import type { Resource } from './usage-warning.ts';
 
 /**
  * The resource that a node has run out of. `relief` means that its disk is short of space, but that

@@ -2,7 +2,7 @@
  * The types of the warnings that a node sends to the thread that created the cluster when the store
  * is nearly full. `usage-monitor.ts` produces them.
  */
-import type { NodeId } from '../raft/index.js';
+import type { NodeId } from '../raft/index.ts';
 
 /**
  * The resource that a usage warning is about. `bytes` and `keys` are the store's total size and its

@@ -11,11 +11,11 @@
  * node.
  */
 
-import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../base/memory/member-table.js';
-import type { OutboundMessage, Raft } from '../raft/index.js';
-import { hasQuorum } from '../raft/quorum.js';
-import type { Exchange } from './channel.js';
+import type { ActorId } from '../actor/space.ts';
+import type { Member, MemberTable } from '../base/memory/member-table.ts';
+import type { OutboundMessage, Raft } from '../raft/index.ts';
+import { hasQuorum } from '../raft/quorum.ts';
+import type { Exchange } from './channel.ts';
 
 /**
  * The most entry bytes in a message that counts as small. Above this, copying costs more than

@@ -17,12 +17,12 @@
  * write traffic, and a generic loop over the fields takes three times as long.
  */
 
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import { asInteger } from '../base/memory/integer.js';
-import { setBytes } from '../base/memory/shared-copy.js';
-import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
-import { decodeConfiguration } from '../protocol/configuration-entry.js';
-import { clientFrame } from '../protocol/frames.js';
+import type { Frame } from '../actor/mailbox/mailbox.ts';
+import { asInteger } from '../base/memory/integer.ts';
+import { setBytes } from '../base/memory/shared-copy.ts';
+import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.ts';
+import { decodeConfiguration } from '../protocol/configuration-entry.ts';
+import { clientFrame } from '../protocol/frames.ts';
 import {
   type Entry,
   type FieldType,
@@ -31,10 +31,10 @@ import {
   messageFields,
   type NodeId,
   type OutboundMessage,
-} from '../raft/message.js';
-import { entryKinds } from '../storage/format.js';
-import type { StoredLog } from '../storage/storage.js';
-import type { Channel } from './channel.js';
+} from '../raft/message.ts';
+import { entryKinds } from '../storage/format.ts';
+import type { StoredLog } from '../storage/storage.ts';
+import type { Channel } from './channel.ts';
 
 const kinds = Object.keys(messageFields) as readonly MessageKind[];
 

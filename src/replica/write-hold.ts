@@ -16,9 +16,9 @@
  * The decision depends on real time, so `Timekeeper` asks for it and passes it to `Replica.flush`,
  * and input logs record it. It affects only when a write enters the log, never when it commits.
  */
-import type { Raft } from '../raft/index.js';
-import type { Storage } from '../storage/storage.js';
-import type { Proposals } from './proposals.js';
+import type { Raft } from '../raft/index.ts';
+import type { Storage } from '../storage/storage.ts';
+import type { Proposals } from './proposals.ts';
 
 /**
  * Writes are never held after a shorter sync, because timers cannot end so short a wait in time.

@@ -11,9 +11,9 @@
  *
  * This state is not replicated, and clearing it is always safe.
  */
-import type { ByteRange } from '../protocol/bytes.js';
-import { batchField, batchHeaderBytes } from '../protocol/command.js';
-import { nodeBounds } from './bounds.js';
+import type { ByteRange } from '../protocol/bytes.ts';
+import { batchField, batchHeaderBytes } from '../protocol/command.ts';
+import { nodeBounds } from './bounds.ts';
 
 export class WriteOrder {
   /** The serial number of the last batch that was accepted in order, by client id. */

@@ -2,9 +2,9 @@
  * The context that a custom state machine's `apply` receives: a time and random numbers that come
  * from the log, and are therefore the same on every node.
  */
-import { Prng } from '../base/prng.js';
-import type { BatchReader } from '../protocol/batch-reader.js';
-import type { MachineContext } from '../protocol/custom-machine.js';
+import { Prng } from '../base/prng.ts';
+import type { BatchReader } from '../protocol/batch-reader.ts';
+import type { MachineContext } from '../protocol/custom-machine.ts';
 
 /** The context that the log provides for a command. `nowMs` is the leader's wall-clock time. */
 export interface LoggedCommand {

@@ -6,7 +6,7 @@
  * affects the state digest. They are therefore part of the versioned rules for applying the log
  * (`settings.ts`): all nodes of a cluster, and every replay of its log, must use the same values.
  */
-import { type ResponseLimits, responseLimits } from './sessions/response-limits.js';
+import { type ResponseLimits, responseLimits } from './sessions/response-limits.ts';
 
 export interface StoreBounds extends ResponseLimits {
   /** The maximum number of cached responses in one session row of a snapshot. */

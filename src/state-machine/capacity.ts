@@ -8,7 +8,7 @@
  *
  * The file also defines `Quota`, the form in which the leader writes the limit to the log.
  */
-import { memoryBytesMax } from './memory/memory.js';
+import { memoryBytesMax } from './memory/memory.ts';
 
 const mebi = 2 ** 20;
 

@@ -6,14 +6,14 @@
  * them. Restoring a snapshot replaces the whole `Contents` object.
  */
 
-import type { BatchReader } from '../protocol/batch-reader.js';
-import { type ByteRange, copyBytes } from '../protocol/bytes.js';
-import { firstDeadlineId } from '../protocol/entry.js';
-import { commandRecordAllowanceOf, keyOverheadOf, noQuota, type Quota } from './capacity.js';
-import type { KeyLimits } from './keys/key-index.js';
-import { Records } from './keys/records.js';
-import { LeaseTable } from './leases/lease-table.js';
-import type { Address, Pages } from './memory/memory.js';
+import type { BatchReader } from '../protocol/batch-reader.ts';
+import { type ByteRange, copyBytes } from '../protocol/bytes.ts';
+import { firstDeadlineId } from '../protocol/entry.ts';
+import { commandRecordAllowanceOf, keyOverheadOf, noQuota, type Quota } from './capacity.ts';
+import type { KeyLimits } from './keys/key-index.ts';
+import { Records } from './keys/records.ts';
+import { LeaseTable } from './leases/lease-table.ts';
+import type { Address, Pages } from './memory/memory.ts';
 
 /**
  * The hard limit on the bytes of all keys and values: 1.75 GiB. The allocator's rounding and gaps

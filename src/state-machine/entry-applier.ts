@@ -14,27 +14,27 @@
  * If a session caches too many response bytes, all or part of its next batch is _deferred_: it is
  * not applied, and the client sends it again later (`sessions/response-limits.ts`).
  */
-import { bugError } from '../base/errors.js';
-import { BatchReader } from '../protocol/batch-reader.js';
-import { type ByteRange, copyOf } from '../protocol/bytes.js';
-import { op } from '../protocol/command.js';
-import { submitRules } from '../protocol/custom-machine.js';
-import { type Outcome, outcome } from '../protocol/outcome.js';
-import { ResponseWriter } from '../protocol/response.js';
-import { beginFormat2Term } from './commands/clock-commands.js';
-import { applyCommand } from './commands/dispatch.js';
-import { hasLongResult } from './commands/machine-command.js';
-import { applyPlainSet } from './commands/plain-set.js';
-import { trackReserve } from './commands/reserve.js';
-import { expire, nextExpiryMs } from './expiry.js';
-import type { Publisher } from './publisher.js';
-import { capacityFor, isResponseLong, ResponseMeter } from './sessions/deferral.js';
-import { assertNeedsNoMarker } from './sessions/deferral-markers.js';
-import { RecentCauses } from './sessions/recent-causes.js';
-import type { Session } from './sessions/session.js';
-import { currentRules } from './settings.js';
-import type { State } from './state.js';
-import type { Work } from './work.js';
+import { bugError } from '../base/errors.ts';
+import { BatchReader } from '../protocol/batch-reader.ts';
+import { type ByteRange, copyOf } from '../protocol/bytes.ts';
+import { op } from '../protocol/command.ts';
+import { submitRules } from '../protocol/custom-machine.ts';
+import { type Outcome, outcome } from '../protocol/outcome.ts';
+import { ResponseWriter } from '../protocol/response.ts';
+import { beginFormat2Term } from './commands/clock-commands.ts';
+import { applyCommand } from './commands/dispatch.ts';
+import { hasLongResult } from './commands/machine-command.ts';
+import { applyPlainSet } from './commands/plain-set.ts';
+import { trackReserve } from './commands/reserve.ts';
+import { expire, nextExpiryMs } from './expiry.ts';
+import type { Publisher } from './publisher.ts';
+import { capacityFor, isResponseLong, ResponseMeter } from './sessions/deferral.ts';
+import { assertNeedsNoMarker } from './sessions/deferral-markers.ts';
+import { RecentCauses } from './sessions/recent-causes.ts';
+import type { Session } from './sessions/session.ts';
+import { currentRules } from './settings.ts';
+import type { State } from './state.ts';
+import type { Work } from './work.ts';
 
 /** Operations that the cluster logs for its own use. They do not count as client commands. */
 const internalOps: readonly number[] = [op.clock, op.limit, op.skip, op.deferral];

@@ -6,10 +6,10 @@
  * whatever their own clocks say. If no client writes, the leader proposes an empty batch to advance
  * the time (`replica/leases/lease-expiry.ts`).
  */
-import { firstDeadlineId } from '../protocol/entry.js';
-import type { Contents } from './contents.js';
-import type { State } from './state.js';
-import type { Budget, Work } from './work.js';
+import { firstDeadlineId } from '../protocol/entry.ts';
+import type { Contents } from './contents.ts';
+import type { State } from './state.ts';
+import type { Budget, Work } from './work.ts';
 
 /**
  * Returns the store time at which the next lease, key or import expires, or Infinity if none will.

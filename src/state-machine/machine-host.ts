@@ -10,29 +10,29 @@
  * exactly once (`state-machine.ts`).
  */
 
-import { RaftError } from '../base/errors.js';
-import { crc32 } from '../base/runtime/builtins.js';
-import type { BatchReader } from '../protocol/batch-reader.js';
-import { bufferOf, unpooled } from '../protocol/bytes.js';
-import { type Machine, resultBytesMax } from '../protocol/custom-machine.js';
-import { type EncodingRules, rulesOfFormat, userRules } from '../protocol/encoding/rules.js';
-import { hasListedClass } from '../protocol/encoding/supported.js';
-import { outcome } from '../protocol/outcome.js';
-import type { ResponseWriter } from '../protocol/response.js';
+import { RaftError } from '../base/errors.ts';
+import { crc32 } from '../base/runtime/builtins.ts';
+import type { BatchReader } from '../protocol/batch-reader.ts';
+import { bufferOf, unpooled } from '../protocol/bytes.ts';
+import { type Machine, resultBytesMax } from '../protocol/custom-machine.ts';
+import { type EncodingRules, rulesOfFormat, userRules } from '../protocol/encoding/rules.ts';
+import { hasListedClass } from '../protocol/encoding/supported.ts';
+import { outcome } from '../protocol/outcome.ts';
+import type { ResponseWriter } from '../protocol/response.ts';
 import {
   bytesOf,
   type PieceCursor,
   type StateSnapshot,
   valuePieces,
-} from '../protocol/snapshot-format.js';
+} from '../protocol/snapshot-format.ts';
 import {
   discardIfPromise,
   requireSynchronous,
   storedPromiseResult,
-} from '../protocol/synchronous.js';
-import { decodeValue, encodeValue, type Value, valueToBytes } from '../protocol/value.js';
-import { contextOf, type LoggedCommand } from './apply-context.js';
-import { type Digest, digestBytes } from './digest/digest.js';
+} from '../protocol/synchronous.ts';
+import { decodeValue, encodeValue, type Value, valueToBytes } from '../protocol/value.ts';
+import { contextOf, type LoggedCommand } from './apply-context.ts';
+import { type Digest, digestBytes } from './digest/digest.ts';
 import {
   type CommandResult,
   commandResult,
@@ -40,10 +40,10 @@ import {
   messageOf,
   messageToBytes,
   queryResultToBytes,
-} from './machine-results.js';
-import { piecesOf } from './machine-snapshot.js';
-import { OpenSnapshot } from './open-snapshot.js';
-import type { Work } from './work.js';
+} from './machine-results.ts';
+import { piecesOf } from './machine-snapshot.ts';
+import { OpenSnapshot } from './open-snapshot.ts';
+import type { Work } from './work.ts';
 
 /** The custom state machines of a store, by name. */
 export type Machines = ReadonlyMap<string, MachineHost>;

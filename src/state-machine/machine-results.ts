@@ -1,12 +1,12 @@
 /**
  * Encodes what a custom state machine returns or throws, within the size limits of a response.
  */
-import { isRaftError, tryOrUndefined } from '../base/errors.js';
-import { stringText } from '../base/print/string-text.js';
-import { resultBytesMax } from '../protocol/custom-machine.js';
-import type { EncodingRules } from '../protocol/encoding/rules.js';
-import type { Outcome } from '../protocol/outcome.js';
-import { type Value, valueToBytes } from '../protocol/value.js';
+import { isRaftError, tryOrUndefined } from '../base/errors.ts';
+import { stringText } from '../base/print/string-text.ts';
+import { resultBytesMax } from '../protocol/custom-machine.ts';
+import type { EncodingRules } from '../protocol/encoding/rules.ts';
+import type { Outcome } from '../protocol/outcome.ts';
+import { type Value, valueToBytes } from '../protocol/value.ts';
 
 /** The maximum encoded size of a query result, in bytes. */
 const queryResultBytesMax = 2 ** 24;

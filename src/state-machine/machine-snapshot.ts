@@ -3,8 +3,8 @@
  * returns: either one `Uint8Array`, or a synchronous iterable of them.
  */
 import { isUint8Array } from 'node:util/types';
-import type { Machine } from '../protocol/custom-machine.js';
-import { mustBeSynchronous, requireSynchronous } from '../protocol/synchronous.js';
+import type { Machine } from '../protocol/custom-machine.ts';
+import { mustBeSynchronous, requireSynchronous } from '../protocol/synchronous.ts';
 
 /**
  * Yields the pieces of what `snapshot()` returned, and throws if they are not bytes. A piece is

@@ -3,8 +3,8 @@
  * idempotency record is a key in which the store keeps the result of a write that used the `once`
  * option, so that a retry is not applied again.
  */
-import { keyMemoryBytes, keyOverheadOf } from './capacity.js';
-import type { OnceUsage } from './keys/once-usage.js';
+import { keyMemoryBytes, keyOverheadOf } from './capacity.ts';
+import type { OnceUsage } from './keys/once-usage.ts';
 
 /** The memory overhead of `count` records. Every record is a key with a TTL. */
 export function recordOverheadOf(keyBytes: number, count: number): number {

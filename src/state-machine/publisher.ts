@@ -6,9 +6,9 @@
  * so a reader never sees part of one. It also discards the changes in the history (the list of
  * recent changes) that nobody needs any more, at a rate that keeps pace with the writes.
  */
-import { publishCompacted, publishDeadline } from './memory/published.js';
-import type { State } from './state.js';
-import type { Work } from './work.js';
+import { publishCompacted, publishDeadline } from './memory/published.ts';
+import type { State } from './state.ts';
+import type { Work } from './work.ts';
 
 export class Publisher {
   readonly #state: State;

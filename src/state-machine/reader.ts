@@ -28,9 +28,9 @@
  * An expired key is deleted through the log, which takes a majority. Between its expiry time and
  * that delete, the reader reports the key as unreadable (`queries/expired-keys.ts` explains why).
  */
-import { isSequenceUnchanged } from '../base/memory/fences.js';
-import { deadlineOf, firstDeadlineId } from '../protocol/entry.js';
-import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
+import { isSequenceUnchanged } from '../base/memory/fences.ts';
+import { deadlineOf, firstDeadlineId } from '../protocol/entry.ts';
+import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.ts';
 import {
   createRevisionOf,
   leaseOf,
@@ -40,8 +40,8 @@ import {
   valueStartOf,
   versionHeadBytes,
   versionOf,
-} from './keys/version.js';
-import { type Address, MemoryView, unitBytes } from './memory/memory.js';
+} from './keys/version.ts';
+import { type Address, MemoryView, unitBytes } from './memory/memory.ts';
 import {
   compactedOf,
   firstDeadlineOf,
@@ -56,7 +56,7 @@ import {
   slotsMax,
   tableOf,
   termWordOf,
-} from './memory/published.js';
+} from './memory/published.ts';
 
 /**
  * The limit on attempts while a node publishes a batch or moves keys in its hash table, which takes

@@ -7,12 +7,12 @@
  * the last one of an entry also has a checksum of the state, if that is small. Receipts are not
  * replicated or synced, and never affect the state.
  */
-import { crc32 } from '../base/runtime/builtins.js';
-import type { LogPosition, PendingEntries, Receipt } from '../protocol/receipt.js';
-import type { MachineHost, Machines } from './machine-host.js';
-import { type MachineIdentity, ReplayCheck, type ReplayEvidence } from './replay-check.js';
-import type { MachineStamp, StoreSettings } from './settings.js';
-import type { StoreTime } from './store-time.js';
+import { crc32 } from '../base/runtime/builtins.ts';
+import type { LogPosition, PendingEntries, Receipt } from '../protocol/receipt.ts';
+import type { MachineHost, Machines } from './machine-host.ts';
+import { type MachineIdentity, ReplayCheck, type ReplayEvidence } from './replay-check.ts';
+import type { MachineStamp, StoreSettings } from './settings.ts';
+import type { StoreTime } from './store-time.ts';
 
 /** The receipts of the custom state machines on disk, and the code that this node has loaded. */
 export interface ReceiptStore {

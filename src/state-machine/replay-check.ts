@@ -14,16 +14,16 @@
  * result and the final state are the same. Its own code needs no proof, because receipts can be
  * lost, and because equal states need not give equal snapshots.
  */
-import { RaftError } from '../base/errors.js';
-import { describe } from '../base/options/options.js';
+import { RaftError } from '../base/errors.ts';
+import { describe } from '../base/options/options.ts';
 import {
   isPending,
   type LogPosition,
   type PendingEntries,
   type Receipt,
-} from '../protocol/receipt.js';
-import type { MachineHost } from './machine-host.js';
-import type { MachineStamp, StoreSettings } from './settings.js';
+} from '../protocol/receipt.ts';
+import type { MachineHost } from './machine-host.ts';
+import type { MachineStamp, StoreSettings } from './settings.ts';
 
 /** Identifies the code of a state machine. See `replica/node/machine-identity.ts`. */
 export interface MachineIdentity {

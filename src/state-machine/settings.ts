@@ -10,10 +10,10 @@
  * The constants and the code in `state-machine/` affect results too. They are versioned by the
  * setting `rules`, the number of the data format whose behavior applies to the following entries.
  */
-import { RaftError } from '../base/errors.js';
-import { checkOption, integer } from '../base/options/options.js';
-import type { BatchReader } from '../protocol/batch-reader.js';
-import { decodeValue } from '../protocol/value.js';
+import { RaftError } from '../base/errors.ts';
+import { checkOption, integer } from '../base/options/options.ts';
+import type { BatchReader } from '../protocol/batch-reader.ts';
+import { decodeValue } from '../protocol/value.ts';
 
 export interface StoreLimits {
   /** The maximum number of client sessions. */

@@ -22,24 +22,24 @@
  * (`store-time.ts`). It keeps no reference to the payloads passed to it, because their memory is
  * shared and reused.
  */
-import type { SlotConfiguration } from '../base/memory/member-table.js';
-import type { ByteRange } from '../protocol/bytes.js';
-import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.js';
-import { readUtf8 } from '../protocol/text.js';
-import { decodeValue, type Value } from '../protocol/value.js';
-import type { RaftMembership } from '../raft/index.js';
-import { type StoreBounds, storeBounds } from './bounds.js';
-import { leaseBytes } from './commands/quota.js';
-import { Contents } from './contents.js';
-import { backgroundDigest, digestState } from './digest/state-digest.js';
-import { EntryApplier, type EntryPosition } from './entry-applier.js';
-import { nextExpiryMs } from './expiry.js';
-import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
-import type { Records } from './keys/records.js';
-import { valueBytesOf, valueStartOf } from './keys/version.js';
-import type { LeaseTable } from './leases/lease-table.js';
-import type { Machines } from './machine-host.js';
-import { Pages, reserveStoreMemory } from './memory/memory.js';
+import type { SlotConfiguration } from '../base/memory/member-table.ts';
+import type { ByteRange } from '../protocol/bytes.ts';
+import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.ts';
+import { readUtf8 } from '../protocol/text.ts';
+import { decodeValue, type Value } from '../protocol/value.ts';
+import type { RaftMembership } from '../raft/index.ts';
+import { type StoreBounds, storeBounds } from './bounds.ts';
+import { leaseBytes } from './commands/quota.ts';
+import { Contents } from './contents.ts';
+import { backgroundDigest, digestState } from './digest/state-digest.ts';
+import { EntryApplier, type EntryPosition } from './entry-applier.ts';
+import { nextExpiryMs } from './expiry.ts';
+import { type HistoryLimits, historyLimitsOf } from './keys/history.ts';
+import type { Records } from './keys/records.ts';
+import { valueBytesOf, valueStartOf } from './keys/version.ts';
+import type { LeaseTable } from './leases/lease-table.ts';
+import type { Machines } from './machine-host.ts';
+import { Pages, reserveStoreMemory } from './memory/memory.ts';
 import {
   publishCompacted,
   publishConfiguration,
@@ -47,21 +47,21 @@ import {
   publishPromise,
   publishShift,
   publishTerm,
-} from './memory/published.js';
-import { Publisher } from './publisher.js';
-import { timesLeft } from './queries/lease-queries.js';
-import { Queries, type ReadTime } from './queries/query.js';
-import type { Receipts } from './receipts.js';
-import { DeferralMarkers } from './sessions/deferral-markers.js';
-import { SessionTable } from './sessions/session-table.js';
-import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
-import { entriesInPiecesOf, type PieceLimits } from './snapshot/contents-snapshot.js';
-import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
-import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
-import type { State } from './state.js';
-import { StoreTime } from './store-time.js';
-import { FullStoreHint } from './usage/full-store-hint.js';
-import { Budget, finish, type Work } from './work.js';
+} from './memory/published.ts';
+import { Publisher } from './publisher.ts';
+import { timesLeft } from './queries/lease-queries.ts';
+import { Queries, type ReadTime } from './queries/query.ts';
+import type { Receipts } from './receipts.ts';
+import { DeferralMarkers } from './sessions/deferral-markers.ts';
+import { SessionTable } from './sessions/session-table.ts';
+import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.ts';
+import { entriesInPiecesOf, type PieceLimits } from './snapshot/contents-snapshot.ts';
+import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.ts';
+import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.ts';
+import type { State } from './state.ts';
+import { StoreTime } from './store-time.ts';
+import { FullStoreHint } from './usage/full-store-hint.ts';
+import { Budget, finish, type Work } from './work.ts';
 
 /** The resources and options that one incarnation (one start) of a node gives its state machine. */
 export interface StateMachineOptions {

@@ -3,16 +3,16 @@
  * Restoring a snapshot replaces the fields of `State` that are not `readonly`.
  */
 
-import type { RaftMembership } from '../raft/index.js';
-import type { StoreBounds } from './bounds.js';
-import type { Contents } from './contents.js';
-import type { Machines } from './machine-host.js';
-import type { Receipts } from './receipts.js';
-import type { DeferralMarkers } from './sessions/deferral-markers.js';
-import type { SessionTable } from './sessions/session-table.js';
-import type { StoreSettings } from './settings.js';
-import type { StoreTime } from './store-time.js';
-import type { Budget } from './work.js';
+import type { RaftMembership } from '../raft/index.ts';
+import type { StoreBounds } from './bounds.ts';
+import type { Contents } from './contents.ts';
+import type { Machines } from './machine-host.ts';
+import type { Receipts } from './receipts.ts';
+import type { DeferralMarkers } from './sessions/deferral-markers.ts';
+import type { SessionTable } from './sessions/session-table.ts';
+import type { StoreSettings } from './settings.ts';
+import type { StoreTime } from './store-time.ts';
+import type { Budget } from './work.ts';
 
 /**
  * Where an earlier run of the cluster left the store. A run lasts from a cluster's start to its

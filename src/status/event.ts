@@ -5,9 +5,9 @@
  */
 import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
-import type { DownReason } from '../actor/down-notice.js';
-import type { Configuration, NodeId } from '../raft/index.js';
-import type { UsageWarning } from '../replica/usage-warning.js';
+import type { DownReason } from '../actor/down-notice.ts';
+import type { Configuration, NodeId } from '../raft/index.ts';
+import type { UsageWarning } from '../replica/usage-warning.ts';
 
 /** Why a node's thread exited; see `actor/supervisor/supervisor-event.ts`. */
 export type { DownReason };

@@ -2,11 +2,11 @@
  * Public types for observing fault injection in the network between a cluster's nodes: what each
  * installed fault does, and the messages that faults hold back or otherwise affect.
  */
-import type { PartitionMode } from '../network/installed.js';
-import type { Link } from '../network/link.js';
-import type { LinkOptions, Rule } from '../network/rule.js';
-import type { NodeId } from '../raft/index.js';
-import type { MessageRecord } from '../replica/records/message-record.js';
+import type { PartitionMode } from '../network/installed.ts';
+import type { Link } from '../network/link.ts';
+import type { LinkOptions, Rule } from '../network/rule.ts';
+import type { NodeId } from '../raft/index.ts';
+import type { MessageRecord } from '../replica/records/message-record.ts';
 
 /**
  * A description of what an injected network fault does, as found in `Fault.effect`. `kind` says

@@ -3,8 +3,8 @@
  * Cluster-wide metrics have the prefix `balsa_`. Per-node metrics have the prefix `balsa_node_` and
  * a `node` label.
  */
-import { formatMetricFamily, type MetricDefinition, quoted } from './prometheus-text.js';
-import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.js';
+import { formatMetricFamily, type MetricDefinition, quoted } from './prometheus-text.ts';
+import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.ts';
 
 type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner' | 'isDiverged'>;
 

@@ -3,7 +3,7 @@
  * nodes. They comprise the cluster's own events, and events about this process's connection to the
  * host.
  */
-import { type ClusterEvent, eventKinds } from './event.js';
+import { type ClusterEvent, eventKinds } from './event.ts';
 
 /**
  * An event about the host of a store that several processes share (`shared: true`). The host is the

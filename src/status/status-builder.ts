@@ -3,9 +3,9 @@
  * publishes in shared memory (role, term, commit index and so on). The same code reports the status
  * in the cluster's own process and, through its socket, to other processes.
  */
-import type { Configuration } from '../raft/index.js';
-import type { Gauges } from '../replica/gauges.js';
-import type { ClusterStatus, NodeStatus } from './status.js';
+import type { Configuration } from '../raft/index.ts';
+import type { Gauges } from '../replica/gauges.ts';
+import type { ClusterStatus, NodeStatus } from './status.ts';
 
 /** The parts of a node's status that do not come from its gauges. */
 export interface NodeFacts extends Pick<NodeStatus, 'id' | 'state' | 'incarnation'> {

@@ -8,15 +8,15 @@
  * `shared-event.ts` define the events that report changes, and `network-status.ts` describes
  * injected network faults.
  */
-import type { MailboxCounters } from '../actor/mailbox/mailbox.js';
-import type { Link } from '../network/link.js';
-import type { Configuration, NodeId } from '../raft/index.js';
-import type { Gauges } from '../replica/gauges.js';
-import type { DiskFaults } from '../storage/file-system/faulty.js';
+import type { MailboxCounters } from '../actor/mailbox/mailbox.ts';
+import type { Link } from '../network/link.ts';
+import type { Configuration, NodeId } from '../raft/index.ts';
+import type { Gauges } from '../replica/gauges.ts';
+import type { DiskFaults } from '../storage/file-system/faulty.ts';
 
-export type { LogTail } from '../replica/log-tail.js';
-export type { ReportQuery, Reports } from '../replica/node/node-reports.js';
-export type { TurnReport } from '../replica/node/turn-meter.js';
+export type { LogTail } from '../replica/log-tail.ts';
+export type { ReportQuery, Reports } from '../replica/node/node-reports.ts';
+export type { TurnReport } from '../replica/node/turn-meter.ts';
 
 /**
  * The lifecycle state of a node. A node that is waiting for an automatic restart counts as

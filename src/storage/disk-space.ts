@@ -17,18 +17,18 @@
  * keeps only the files that it needs.
  */
 import { join } from 'node:path';
-import { isOutOfSpace } from '../base/system/system.js';
-import { readIdentity } from './directory/identity.js';
-import type { FileStorageOptions } from './file-storage-options.js';
-import type { FileSystem } from './file-system/file-system.js';
-import { dataFormat } from './format.js';
-import { recoverState } from './recovery.js';
-import { listSnapshots, partName, snapshotPath } from './snapshot/snapshot-files.js';
-import type { DiskUsage } from './storage.js';
-import { attempt } from './storage-error.js';
-import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
-import { voteSpaceBytes, type Wal } from './wal/wal.js';
-import { spareSegmentName } from './wal/wal-segment.js';
+import { isOutOfSpace } from '../base/system/system.ts';
+import { readIdentity } from './directory/identity.ts';
+import type { FileStorageOptions } from './file-storage-options.ts';
+import type { FileSystem } from './file-system/file-system.ts';
+import { dataFormat } from './format.ts';
+import { recoverState } from './recovery.ts';
+import { listSnapshots, partName, snapshotPath } from './snapshot/snapshot-files.ts';
+import type { DiskUsage } from './storage.ts';
+import { attempt } from './storage-error.ts';
+import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/spare-segment.ts';
+import { voteSpaceBytes, type Wal } from './wal/wal.ts';
+import { spareSegmentName } from './wal/wal-segment.ts';
 
 export const ballastName = 'ballast';
 /** The names of temporary and placeholder files, which recovery never reads. */

@@ -1,8 +1,8 @@
 /** The options of `openFileStorage`, which keeps a node's Raft log and snapshots on disk. */
 
-import type { StorageLimits } from './bounds.js';
-import type { GradualRemoval } from './directory/gradual-removal.js';
-import type { FileSystem } from './file-system/file-system.js';
+import type { StorageLimits } from './bounds.ts';
+import type { GradualRemoval } from './directory/gradual-removal.ts';
+import type { FileSystem } from './file-system/file-system.ts';
 
 /**
  * When a node calls fsync.

@@ -18,32 +18,32 @@
  * A full disk does not fail the storage, provided that the caller checks `disk` before it appends.
  */
 
-import { RaftError } from '../base/errors.js';
-import { isOutOfSpace } from '../base/system/system.js';
-import type { Entry, HardState } from '../raft/index.js';
-import { identityPath } from './directory/identity.js';
-import { DiskSpace } from './disk-space.js';
-import type { FileStorageOptions } from './file-storage-options.js';
-import { disposeOnError, type FileSystem, nodeFileSystem } from './file-system/file-system.js';
-import { assertSnapshotFollows } from './memory/memory-storage.js';
-import { logBytesMaxOf, type OpenedLog, openLog } from './open-log.js';
-import { readBack } from './read-back.js';
+import { RaftError } from '../base/errors.ts';
+import { isOutOfSpace } from '../base/system/system.ts';
+import type { Entry, HardState } from '../raft/index.ts';
+import { identityPath } from './directory/identity.ts';
+import { DiskSpace } from './disk-space.ts';
+import type { FileStorageOptions } from './file-storage-options.ts';
+import { disposeOnError, type FileSystem, nodeFileSystem } from './file-system/file-system.ts';
+import { assertSnapshotFollows } from './memory/memory-storage.ts';
+import { logBytesMaxOf, type OpenedLog, openLog } from './open-log.ts';
+import { readBack } from './read-back.ts';
 import {
   listSnapshots,
   SnapshotFiles,
   SnapshotFileWriter,
   snapshotPath,
-} from './snapshot/snapshot-files.js';
+} from './snapshot/snapshot-files.ts';
 import type {
   SnapshotName,
   SnapshotSink,
   Storage,
   StorageResult,
   StorageUsage,
-} from './storage.js';
-import { storageFailure } from './storage-error.js';
-import type { DiskLog } from './wal/disk-log.js';
-import type { Wal } from './wal/wal.js';
+} from './storage.ts';
+import { storageFailure } from './storage-error.ts';
+import type { DiskLog } from './wal/disk-log.ts';
+import type { Wal } from './wal/wal.ts';
 
 const mebi = 2 ** 20;
 /**

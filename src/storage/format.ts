@@ -3,8 +3,8 @@
  * opening files written by a newer one. `docs/internals/formats.md` describes each version.
  */
 
-import { RaftError } from '../base/errors.js';
-import type { EntryKind } from '../raft/index.js';
+import { RaftError } from '../base/errors.ts';
+import type { EntryKind } from '../raft/index.ts';
 
 /** The current format. It is written into every identity file, log segment, snapshot and backup. */
 export const dataFormat = 9;

@@ -17,11 +17,11 @@
  * restoring or rebuilding it. `owner/` ensures that only one process uses a directory at a time.
  */
 
-export { rebuildDirectory } from './directory/rebuild.js';
-export { openFileStorage } from './file-storage.js';
-export type { FileStorageOptions, SyncPolicy } from './file-storage-options.js';
-export { createMemory, type MemoryStorageBuffers } from './memory/layout.js';
-export { openMemoryStorage } from './memory/memory-storage.js';
+export { rebuildDirectory } from './directory/rebuild.ts';
+export { openFileStorage } from './file-storage.ts';
+export type { FileStorageOptions, SyncPolicy } from './file-storage-options.ts';
+export { createMemory, type MemoryStorageBuffers } from './memory/layout.ts';
+export { openMemoryStorage } from './memory/memory-storage.ts';
 export {
   type Snapshot,
   type SnapshotName,
@@ -31,5 +31,5 @@ export {
   type StoredLog,
   type StoredPayload,
   saveSnapshot,
-} from './storage.js';
-export { inspectLog, type LogLine, type LogSummary, verifyLog } from './wal/log-inspection.js';
+} from './storage.ts';
+export { inspectLog, type LogLine, type LogSummary, verifyLog } from './wal/log-inspection.ts';

@@ -3,22 +3,22 @@
  * log entries after it), independently of how they are laid out in files. Format upgrades, rebuilds
  * and backup imports use this to copy a node's state from one place to another.
  */
-import type { Entry } from '../raft/index.js';
-import type { Identity } from './descriptions.js';
-import { directoryIdOf } from './directory/identity.js';
-import type { FileSystem } from './file-system/file-system.js';
-import { dataFormat } from './format.js';
-import { RowReader, recoverState } from './recovery.js';
+import type { Entry } from '../raft/index.ts';
+import type { Identity } from './descriptions.ts';
+import { directoryIdOf } from './directory/identity.ts';
+import type { FileSystem } from './file-system/file-system.ts';
+import { dataFormat } from './format.ts';
+import { RowReader, recoverState } from './recovery.ts';
 import {
   type SnapshotDirectory,
   SnapshotFileReader,
   SnapshotFileWriter,
-} from './snapshot/snapshot-files.js';
-import type { SnapshotName } from './storage.js';
-import { attempt, logLostError } from './storage-error.js';
-import { Wal } from './wal/wal.js';
-import type { RecoveryOptions } from './wal/wal-recovery.js';
-import { corruptionError, segmentPath } from './wal/wal-segment.js';
+} from './snapshot/snapshot-files.ts';
+import type { SnapshotName } from './storage.ts';
+import { attempt, logLostError } from './storage-error.ts';
+import { Wal } from './wal/wal.ts';
+import type { RecoveryOptions } from './wal/wal-recovery.ts';
+import { corruptionError, segmentPath } from './wal/wal-segment.ts';
 
 export interface NodeContents {
   readonly currentTerm: number;

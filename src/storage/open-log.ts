@@ -5,16 +5,16 @@
  * also builds the log's in-memory index (`DiskLog`).
  */
 
-import { releaseScratch } from '../base/memory/scratch.js';
-import type { DiskSpace } from './disk-space.js';
-import type { FileStorageOptions } from './file-storage-options.js';
-import type { FileSystem } from './file-system/file-system.js';
-import { type RecoveredState, recoverState } from './recovery.js';
-import { listSnapshots } from './snapshot/snapshot-files.js';
-import { logLostError, withRepairAdvice } from './storage-error.js';
-import { DiskLog } from './wal/disk-log.js';
-import { Wal } from './wal/wal.js';
-import { corruptionError, segmentPath } from './wal/wal-segment.js';
+import { releaseScratch } from '../base/memory/scratch.ts';
+import type { DiskSpace } from './disk-space.ts';
+import type { FileStorageOptions } from './file-storage-options.ts';
+import type { FileSystem } from './file-system/file-system.ts';
+import { type RecoveredState, recoverState } from './recovery.ts';
+import { listSnapshots } from './snapshot/snapshot-files.ts';
+import { logLostError, withRepairAdvice } from './storage-error.ts';
+import { DiskLog } from './wal/disk-log.ts';
+import { Wal } from './wal/wal.ts';
+import { corruptionError, segmentPath } from './wal/wal-segment.ts';
 
 const mebi = 2 ** 20;
 /**

@@ -5,15 +5,15 @@
  * Unlike crash recovery, this check knows exactly where the log ends. It therefore also detects
  * damage that recovery would mistake for a torn tail (a final write that a crash interrupted).
  */
-import { readIdentity } from './directory/identity.js';
-import type { FileSystem } from './file-system/file-system.js';
+import { readIdentity } from './directory/identity.ts';
+import type { FileSystem } from './file-system/file-system.ts';
 import {
   type SnapshotDirectory,
   SnapshotFileReader,
   snapshotPath,
-} from './snapshot/snapshot-files.js';
-import type { SnapshotName } from './storage.js';
-import { attempt } from './storage-error.js';
+} from './snapshot/snapshot-files.ts';
+import type { SnapshotName } from './storage.ts';
+import { attempt } from './storage-error.ts';
 import {
   readAnyRecord,
   readHead,
@@ -21,13 +21,13 @@ import {
   recordHeaderBytes,
   recordType,
   type SegmentName,
-} from './wal/wal-record.js';
+} from './wal/wal-record.ts';
 import {
   corruptionError,
   readSegmentHeader,
   segmentHeaderBytes,
   segmentPath,
-} from './wal/wal-segment.js';
+} from './wal/wal-segment.ts';
 
 /** The files to verify: what was durable at one point in time. */
 export interface StoredFiles {

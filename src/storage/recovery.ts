@@ -15,18 +15,18 @@
  * Reading and verifying the log takes less of the startup time than applying it does.
  */
 
-import { isRaftError } from '../base/errors.js';
-import type { FileSystem, OpenFile } from './file-system/file-system.js';
+import { isRaftError } from '../base/errors.ts';
+import type { FileSystem, OpenFile } from './file-system/file-system.ts';
 import {
   listSnapshots,
   type SnapshotDirectory,
   SnapshotFileReader,
   snapshotPath,
-} from './snapshot/snapshot-files.js';
-import type { SnapshotName } from './storage.js';
-import type { RecoveredRow } from './wal/wal-record.js';
-import { type RecoveredWal, type RecoveryOptions, recoverWal } from './wal/wal-recovery.js';
-import { corruptionError, missingFileError, segmentPath } from './wal/wal-segment.js';
+} from './snapshot/snapshot-files.ts';
+import type { SnapshotName } from './storage.ts';
+import type { RecoveredRow } from './wal/wal-record.ts';
+import { type RecoveredWal, type RecoveryOptions, recoverWal } from './wal/wal-recovery.ts';
+import { corruptionError, missingFileError, segmentPath } from './wal/wal-segment.ts';
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;

@@ -5,9 +5,9 @@
  */
 
 import { dirname } from 'node:path';
-import { isRaftError, RaftError } from '../base/errors.js';
-import { messageWithFlag } from '../base/runtime/permission.js';
-import { codeOf } from '../base/system/system.js';
+import { isRaftError, RaftError } from '../base/errors.ts';
+import { messageWithFlag } from '../base/runtime/permission.ts';
+import { codeOf } from '../base/system/system.ts';
 
 /** The error for a node whose log is missing. The message names the command that repairs it. */
 export function logLostError(directory: string): RaftError {

@@ -17,7 +17,7 @@
  * passes.
  */
 
-import type { Entry, EntryHeader, HardState } from '../raft/index.js';
+import type { Entry, EntryHeader, HardState } from '../raft/index.ts';
 
 /** The serialized state of the state machine after applying all entries up to `index`. */
 export interface Snapshot {

@@ -1,11 +1,11 @@
 /** Tests the limit on the responses that wait for a requester, when the handlers await. */
 import test, { type ExecutionContext } from 'ava';
-import { currentThreadHost } from '../../src/actor/host.js';
-import { messageActor } from '../../src/actor/messages/message-actor.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import type { RaftError } from '../../src/base/errors.js';
-import { hangMs } from '../support/hang.js';
-import { obligingWorker as worker } from './fixtures/waits.js';
+import { currentThreadHost } from '../../src/actor/host.ts';
+import { messageActor } from '../../src/actor/messages/message-actor.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import type { RaftError } from '../../src/base/errors.ts';
+import { hangMs } from '../support/hang.ts';
+import { obligingWorker as worker } from './fixtures/waits.ts';
 
 /**
  * Sends `count` requests to an actor whose handlers all wait for the last one to start, and then

@@ -4,10 +4,10 @@
 import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
 import test from 'ava';
-import { ControlClient, type ControlMethods, exposeControl } from '../../src/actor/control.js';
-import { stopped } from '../../src/actor/request-errors.js';
-import { RaftError } from '../../src/base/errors.js';
-import type { Clock } from '../../src/base/time/clock.js';
+import { ControlClient, type ControlMethods, exposeControl } from '../../src/actor/control.ts';
+import { stopped } from '../../src/actor/request-errors.ts';
+import { RaftError } from '../../src/base/errors.ts';
+import type { Clock } from '../../src/base/time/clock.ts';
 
 interface Ends extends Disposable {
   readonly client: ControlClient;

@@ -5,13 +5,13 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import type { Child } from '../../src/actor/supervisor/child.js';
-import { CrashWarnings } from '../../src/actor/supervisor/crash-warnings.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { until } from '../support/until.js';
-import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
+import type { Child } from '../../src/actor/supervisor/child.ts';
+import { CrashWarnings } from '../../src/actor/supervisor/crash-warnings.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { until } from '../support/until.ts';
+import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.ts';
 
 type Warning = Error & { code: string; detail: string };
 

@@ -3,8 +3,8 @@
  * a thread that the supervisor did not start), whose context is the same as any other actor's.
  */
 import test from 'ava';
-import { actorRef, messageActor, openGuest, Supervisor } from '../../src/actor/index.js';
-import { callDestructured, membersOf } from '../support/destructuring.js';
+import { actorRef, messageActor, openGuest, Supervisor } from '../../src/actor/index.ts';
+import { callDestructured, membersOf } from '../support/destructuring.ts';
 
 test('every method of an actor context can be destructured', async (t) => {
   await using supervisor = new Supervisor();

@@ -5,10 +5,10 @@
  */
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { Loop } from '../../src/actor/loop.js';
-import { allocateLink } from '../../src/actor/mailbox/link.js';
-import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
-import { livingSpace, received } from './fixtures/one-thread.js';
+import { Loop } from '../../src/actor/loop.ts';
+import { allocateLink } from '../../src/actor/mailbox/link.ts';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.ts';
+import { livingSpace, received } from './fixtures/one-thread.ts';
 
 const senders = [3, 4];
 const rounds = 10_000;

@@ -9,17 +9,17 @@
  * MessagePort instead.
  */
 import test, { type ExecutionContext } from 'ava';
-import type { ActorContext } from '../../src/actor/behavior.js';
-import { openGuest } from '../../src/actor/guest.js';
-import { currentThreadHost } from '../../src/actor/host.js';
-import { actorRef } from '../../src/actor/messages/message.js';
-import { messageActor } from '../../src/actor/messages/message-actor.js';
-import { Outbox } from '../../src/actor/messages/outbox.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { RaftError } from '../../src/base/errors.js';
-import { until } from '../support/until.js';
-import { Journal, perform, type Send } from './fixtures/party.js';
-import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
+import type { ActorContext } from '../../src/actor/behavior.ts';
+import { openGuest } from '../../src/actor/guest.ts';
+import { currentThreadHost } from '../../src/actor/host.ts';
+import { actorRef } from '../../src/actor/messages/message.ts';
+import { messageActor } from '../../src/actor/messages/message-actor.ts';
+import { Outbox } from '../../src/actor/messages/outbox.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import { RaftError } from '../../src/base/errors.ts';
+import { until } from '../support/until.ts';
+import { Journal, perform, type Send } from './fixtures/party.ts';
+import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.ts';
 
 const carelessWorker = new URL('./fixtures/careless-thread.js', import.meta.url);
 

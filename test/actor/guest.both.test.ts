@@ -10,18 +10,18 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import type { GuestPort } from '../../src/actor/guest.js';
-import { openGuest } from '../../src/actor/guest.js';
-import { actorRef } from '../../src/actor/messages/message.js';
-import { messageActor } from '../../src/actor/messages/message-actor.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { type ErrorRecord, unpackError } from '../../src/base/errors.js';
-import { ManualClock } from '../client/manual-clock.js';
-import { soak, test } from '../support/soak.js';
-import { until } from '../support/until.js';
-import type { GuestOrder } from './fixtures/guest-thread.js';
-import { obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, obligingWorker as worker } from './fixtures/waits.js';
+import type { GuestPort } from '../../src/actor/guest.ts';
+import { openGuest } from '../../src/actor/guest.ts';
+import { actorRef } from '../../src/actor/messages/message.ts';
+import { messageActor } from '../../src/actor/messages/message-actor.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import { type ErrorRecord, unpackError } from '../../src/base/errors.ts';
+import { ManualClock } from '../client/manual-clock.ts';
+import { soak, test } from '../support/soak.ts';
+import { until } from '../support/until.ts';
+import type { GuestOrder } from './fixtures/guest-thread.ts';
+import { obligingRef } from './fixtures/obliging-protocol.ts';
+import { deathOf, obligingWorker as worker } from './fixtures/waits.ts';
 
 class GuestThread {
   readonly worker: Worker;

@@ -10,11 +10,11 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { markDuplicate } from '../../src/actor/mailbox/envelope.js';
-import { LinkMemory } from '../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
-import { ringReason } from '../../src/actor/space.js';
-import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
+import { markDuplicate } from '../../src/actor/mailbox/envelope.ts';
+import { LinkMemory } from '../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.ts';
+import { ringReason } from '../../src/actor/space.ts';
+import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.ts';
 
 test('a frame carries its source, destination, incarnations, kind, lane and correlation id', (t) => {
   const space = livingSpace();

@@ -6,12 +6,12 @@
  * actor between restarts.
  */
 import test from 'ava';
-import { Loop, type Runnable } from '../../src/actor/loop.js';
-import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
-import { Space } from '../../src/actor/space.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { until } from '../support/until.js';
-import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.js';
+import { Loop, type Runnable } from '../../src/actor/loop.ts';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.ts';
+import { Space } from '../../src/actor/space.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { until } from '../support/until.ts';
+import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.ts';
 
 /** Optional overrides for a `Runnable`, apart from its mailbox. */
 type Part = Partial<Omit<Runnable, 'mailbox'>>;

@@ -9,10 +9,10 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { allocateLink } from '../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
-import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
-import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
+import { allocateLink } from '../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.ts';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.ts';
+import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.ts';
 
 /** Three producers into the mailbox of actor 4. */
 function three(): { mailbox: Mailbox; writers: readonly LinkWriter[] } {

@@ -5,12 +5,12 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import type { Child } from '../../src/actor/supervisor/child.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { RaftError } from '../../src/base/errors.js';
-import { until } from '../support/until.js';
-import { obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
+import type { Child } from '../../src/actor/supervisor/child.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import { RaftError } from '../../src/base/errors.ts';
+import { until } from '../support/until.ts';
+import { obligingRef } from './fixtures/obliging-protocol.ts';
+import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.ts';
 
 async function one(
   options?: ConstructorParameters<typeof Supervisor>[0],

@@ -4,7 +4,7 @@
  * waits.
  */
 import test from 'ava';
-import { Poller } from '../../src/actor/poller.js';
+import { Poller } from '../../src/actor/poller.ts';
 
 /**
  * Returns a function that runs one wait of a poller, in which work arrives after `arrivalMs`. Each

@@ -4,9 +4,9 @@
  * exchange messages amid crashes, restarts, full mailboxes and oversized messages. The model in
  * `programs/model.ts` defines which results each message may have.
  */
-import { seedsOf } from '../support/seeds.js';
-import { sized, times } from '../support/soak.js';
-import { runProgram } from './programs/program.js';
+import { seedsOf } from '../support/seeds.ts';
+import { sized, times } from '../support/soak.ts';
+import { runProgram } from './programs/program.ts';
 
 sized(
   'random programs for actors in one thread produce only results that the model allows',

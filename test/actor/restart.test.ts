@@ -5,8 +5,8 @@
  * never.
  */
 import test from 'ava';
-import { isRestarted, restartAfterMs } from '../../src/actor/supervisor/children.js';
-import type { RestartLimits } from '../../src/actor/supervisor/supervisor-options.js';
+import { isRestarted, restartAfterMs } from '../../src/actor/supervisor/children.ts';
+import type { RestartLimits } from '../../src/actor/supervisor/supervisor-options.ts';
 
 const limits: RestartLimits = {
   intensity: 3,

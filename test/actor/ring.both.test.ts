@@ -8,10 +8,10 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
-import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
-import { type RingLayout, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
-import { soak } from '../support/soak.js';
+import type { FrameMemory } from '../../src/actor/mailbox/envelope.ts';
+import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.ts';
+import { type RingLayout, RingReader, RingWriter } from '../../src/actor/mailbox/ring.ts';
+import { soak } from '../support/soak.ts';
 
 const dataStart = 64;
 

@@ -2,8 +2,8 @@
  * Tests `SharedClock`, a clock in shared memory that can be slowed down for all threads together.
  */
 import test from 'ava';
-import { allocateClock, SharedClock } from '../../src/actor/shared-clock.js';
-import { systemClock } from '../../src/base/time/clock.js';
+import { allocateClock, SharedClock } from '../../src/actor/shared-clock.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 
 /** A slowdown factor so large that the clock effectively stops during a test. */
 const almostStill = 1e9;

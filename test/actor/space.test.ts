@@ -4,7 +4,7 @@
  * response, so that the nodes know that they must stay active.
  */
 import test from 'ava';
-import { allocateSpace, Space } from '../../src/actor/space.js';
+import { allocateSpace, Space } from '../../src/actor/space.ts';
 
 const [node, killed, other] = [1, 2, 3];
 

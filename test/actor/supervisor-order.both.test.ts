@@ -5,13 +5,13 @@
  * A link is a message channel between two actors, and a monitor is notified when an actor dies. A
  * routed frame is a message that is diverted through the supervisor for fault injection.
  */
-import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import { soak, test } from '../support/soak.js';
-import { until } from '../support/until.js';
-import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
+import type { ChildSpec } from '../../src/actor/supervisor/child-spec.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.ts';
+import { soak, test } from '../support/soak.ts';
+import { until } from '../support/until.ts';
+import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.ts';
+import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.ts';
 
 function supervise(options: SupervisorOptions = {}): Supervisor {
   return new Supervisor({ backoff: { initialMs: 0 }, ...options });

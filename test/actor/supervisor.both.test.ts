@@ -6,15 +6,15 @@
  * never. An incarnation is one life of an actor between restarts. A control call invokes an actor's
  * method over a MessagePort.
  */
-import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import type { ErrorRecord, RaftError } from '../../src/base/errors.js';
-import { type Clock, systemClock } from '../../src/base/time/clock.js';
-import { soak, test } from '../support/soak.js';
-import { until } from '../support/until.js';
-import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
+import type { ChildSpec } from '../../src/actor/supervisor/child-spec.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.ts';
+import type { ErrorRecord, RaftError } from '../../src/base/errors.ts';
+import { type Clock, systemClock } from '../../src/base/time/clock.ts';
+import { soak, test } from '../support/soak.ts';
+import { until } from '../support/until.ts';
+import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.ts';
+import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.ts';
 
 function supervise(options: SupervisorOptions = {}): Supervisor {
   return new Supervisor({ backoff: { initialMs: 0 }, ...options });

@@ -4,14 +4,14 @@
  * when the link is routed for fault injection, through the supervisor. A "pitfall" is a numbered
  * category of bugs in docs/internals/mutation-tests.md.
  */
-import { openGuest } from '../../src/actor/guest.js';
-import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
-import type { Lane } from '../../src/actor/mailbox/link.js';
-import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { soak, test } from '../support/soak.js';
-import { until } from '../support/until.js';
-import { pingKind } from './fixtures/kinds.js';
-import { eventOf, floodingWorker as worker } from './fixtures/waits.js';
+import { openGuest } from '../../src/actor/guest.ts';
+import { envelopeBytes } from '../../src/actor/mailbox/envelope.ts';
+import type { Lane } from '../../src/actor/mailbox/link.ts';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
+import { soak, test } from '../support/soak.ts';
+import { until } from '../support/until.ts';
+import { pingKind } from './fixtures/kinds.ts';
+import { eventOf, floodingWorker as worker } from './fixtures/waits.ts';
 
 test.serial(
   'a flood in both directions through a small ring buffer arrives intact and in order @slow',

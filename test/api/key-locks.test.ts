@@ -1,7 +1,7 @@
 /** Tests what a transaction learns from the one whose key lock it has waited for. */
 import test from 'ava';
-import { KeyLocker, KeyLocks, observationOf } from '../../src/api/transactions/key-locks.js';
-import { systemClock } from '../../src/base/time/clock.js';
+import { KeyLocker, KeyLocks, observationOf } from '../../src/api/transactions/key-locks.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 
 const seenAt = (revision) => observationOf(Uint8Array.of(revision), revision, revision);
 

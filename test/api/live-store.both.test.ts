@@ -3,12 +3,12 @@
  * API tests that every kind of store must pass (`suite.ts`).
  */
 
-import { systemClock } from '../../src/base/time/clock.js';
-import { connect } from '../../src/client/open-clusters.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import { createCluster } from '../../src/cluster/create-cluster.js';
-import { soak, test } from '../support/soak.js';
-import { testStore } from './suite.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { connect } from '../../src/client/open-clusters.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import { createCluster } from '../../src/cluster/create-cluster.ts';
+import { soak, test } from '../support/soak.ts';
+import { testStore } from './suite.ts';
 
 const supports = {
   peek: true,

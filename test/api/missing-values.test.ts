@@ -8,17 +8,17 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { resolveEtcdOptions } from '../../src/etcd/options.js';
-import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.js';
-import { SessionStore } from '../../src/features/adapters/express-session.js';
-import { BalsaLevel } from '../../src/features/adapters/level/index.js';
-import { createAdapter } from '../../src/features/adapters/socket-io/index.js';
-import { balsaDriver } from '../../src/features/adapters/unstorage/index.js';
-import { openCache } from '../../src/features/cache/index.js';
-import { openQueue } from '../../src/features/queue/index.js';
-import { connect, createCluster, openStore } from '../../src/index.js';
-import { dashboard } from '../../src/lab/live/index.js';
-import { withGetters } from '../support/odd-objects.js';
+import { resolveEtcdOptions } from '../../src/etcd/options.ts';
+import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.ts';
+import { SessionStore } from '../../src/features/adapters/express-session.ts';
+import { BalsaLevel } from '../../src/features/adapters/level/index.ts';
+import { createAdapter } from '../../src/features/adapters/socket-io/index.ts';
+import { balsaDriver } from '../../src/features/adapters/unstorage/index.ts';
+import { openCache } from '../../src/features/cache/index.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { connect, createCluster, openStore } from '../../src/index.ts';
+import { dashboard } from '../../src/lab/live/index.ts';
+import { withGetters } from '../support/odd-objects.ts';
 
 const small = { size: 1, threads: 0 };
 const code = 'RAFT_INVALID_OPTION';

@@ -8,11 +8,11 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { createCluster, openStore } from '../../src/index.js';
-import { etcdOfFile, urlOf, withEtcd } from '../etcd/members.js';
-import { directoryOf } from '../support/directory.js';
-import { hangMs } from '../support/hang.js';
-import { slow } from '../support/slow.js';
+import { createCluster, openStore } from '../../src/index.ts';
+import { etcdOfFile, urlOf, withEtcd } from '../etcd/members.ts';
+import { directoryOf } from '../support/directory.ts';
+import { hangMs } from '../support/hang.ts';
+import { slow } from '../support/slow.ts';
 
 const etcd = etcdOfFile({ size: 1 });
 const waits = ['watch', 'aborted watch', 'lock', 'result'];

@@ -2,11 +2,11 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { openQueue } from '../../src/features/queue/index.js';
-import { connect, createCluster, openStore } from '../../src/index.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
-import { directoryOf } from '../support/directory.js';
-import { codeOf } from './suite/stage.js';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { connect, createCluster, openStore } from '../../src/index.ts';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.ts';
+import { directoryOf } from '../support/directory.ts';
+import { codeOf } from './suite/stage.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 const small = { size: 1, threads: 0 };

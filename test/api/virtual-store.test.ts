@@ -4,11 +4,11 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { EmbeddedClient } from '../../src/client/embedded-client.js';
-import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
-import { usualOptions } from '../client/simulated.js';
-import { slow } from '../support/slow.js';
-import { testStore } from './suite.js';
+import { EmbeddedClient } from '../../src/client/embedded-client.ts';
+import { SimulatedCluster } from '../../src/lab/sim/cluster.ts';
+import { usualOptions } from '../client/simulated.ts';
+import { slow } from '../support/slow.ts';
+import { testStore } from './suite.ts';
 
 const cluster = new SimulatedCluster({
   seed: 1,

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { Piscina } from 'piscina';
-import { poolOptions } from '../../src/built-file.js';
-import { directoryOf } from '../support/directory.js';
+import { poolOptions } from '../../src/built-file.ts';
+import { directoryOf } from '../support/directory.ts';
 
 test('require() of ES modules is disabled in the threads of a pool, so they load the worker file with import()', async (t) => {
   const file = join(directoryOf(t), 'worker.mjs');

@@ -12,7 +12,7 @@ import {
   packError,
   RaftError,
   unpackError,
-} from '../../src/base/errors.js';
+} from '../../src/base/errors.ts';
 
 const root = new URL('../../../', import.meta.url);
 

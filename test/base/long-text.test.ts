@@ -7,15 +7,15 @@
  */
 import test from 'ava';
 import { Command } from 'commander';
-import { isAddress } from '../../src/base/options/address.js';
-import { reportUsageErrors } from '../../src/cli/usage-error.js';
-import { parseEdn } from '../../src/lab/check/formats/edn.js';
-import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.js';
-import { parseJson } from '../../src/lab/check/json.js';
-import { Expectation } from '../../src/lab/chistributed/expectation.js';
-import { pythonFloat } from '../../src/lab/chistributed/python.js';
-import { isWrite } from '../../src/lab/live/console.js';
-import { parseTagged } from '../../src/lab/values/tagged-values.js';
+import { isAddress } from '../../src/base/options/address.ts';
+import { reportUsageErrors } from '../../src/cli/usage-error.ts';
+import { parseEdn } from '../../src/lab/check/formats/edn.ts';
+import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.ts';
+import { parseJson } from '../../src/lab/check/json.ts';
+import { Expectation } from '../../src/lab/chistributed/expectation.ts';
+import { pythonFloat } from '../../src/lab/chistributed/python.ts';
+import { isWrite } from '../../src/lab/live/console.ts';
+import { parseTagged } from '../../src/lab/values/tagged-values.ts';
 
 const spaces = ' '.repeat(2_000_000);
 

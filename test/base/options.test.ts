@@ -4,8 +4,8 @@
  */
 import { mkdirSync } from 'node:fs';
 import test from 'ava';
-import { RaftError } from '../../src/base/errors.js';
-import { isAddress } from '../../src/base/options/address.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { isAddress } from '../../src/base/options/address.ts';
 import {
   checkOption,
   checkOptions,
@@ -19,8 +19,8 @@ import {
   oneOf,
   optional,
   text,
-} from '../../src/base/options/options.js';
-import { directoryOf } from '../support/directory.js';
+} from '../../src/base/options/options.ts';
+import { directoryOf } from '../support/directory.ts';
 
 interface Boat {
   readonly crew: number;

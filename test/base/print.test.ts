@@ -5,18 +5,18 @@
 import { inspect } from 'node:util';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { packError } from '../../src/base/errors.js';
-import { describe } from '../../src/base/options/options.js';
-import { inspectText } from '../../src/base/print/inspect-text.js';
-import { jsonText } from '../../src/base/print/json-text.js';
-import { stringText } from '../../src/base/print/string-text.js';
-import { shortened } from '../../src/base/print/text-buffer.js';
-import { tableOfJobs } from '../../src/cli/commands/queue/job-text.js';
-import { jobErrorOf } from '../../src/features/queue/records.js';
-import { formatValue } from '../../src/lab/check/event.js';
-import { Console } from '../../src/lab/live/console.js';
-import { previewOf, textOf } from '../../src/lab/live/store/value-text.js';
-import { valueText } from '../../src/lab/test/calls/call.js';
+import { packError } from '../../src/base/errors.ts';
+import { describe } from '../../src/base/options/options.ts';
+import { inspectText } from '../../src/base/print/inspect-text.ts';
+import { jsonText } from '../../src/base/print/json-text.ts';
+import { stringText } from '../../src/base/print/string-text.ts';
+import { shortened } from '../../src/base/print/text-buffer.ts';
+import { tableOfJobs } from '../../src/cli/commands/queue/job-text.ts';
+import { jobErrorOf } from '../../src/features/queue/records.ts';
+import { formatValue } from '../../src/lab/check/event.ts';
+import { Console } from '../../src/lab/live/console.ts';
+import { previewOf, textOf } from '../../src/lab/live/store/value-text.ts';
+import { valueText } from '../../src/lab/test/calls/call.ts';
 
 const anyValue = fc.anything({
   ...{ withBigInt: true, withBoxedValues: true, withDate: true, withMap: true, withSet: true },

@@ -4,7 +4,7 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Prng } from '../../src/base/prng.js';
+import { Prng } from '../../src/base/prng.ts';
 
 const take = <T>(count: number, draw: () => T): T[] => Array.from({ length: count }, draw);
 

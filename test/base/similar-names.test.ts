@@ -10,8 +10,8 @@ import {
   group,
   invalidValue,
   unknownNode,
-} from '../../src/base/options/options.js';
-import { similarNames } from '../../src/base/options/similar-names.js';
+} from '../../src/base/options/options.ts';
+import { similarNames } from '../../src/base/options/similar-names.ts';
 
 const options = [
   ...['id', 'tx', 'ttlMs', 'attemptsMax', 'dataDir', 'nodes', 'requestTimeoutMs', 'delayMs'],

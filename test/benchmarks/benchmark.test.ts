@@ -3,10 +3,10 @@
  * declared properly.
  */
 import test from 'ava';
-import { benchmarks } from '../../benchmarks/catalogue.js';
-import { benchmark, type Result } from '../../benchmarks/harness/benchmark.js';
-import { ms } from '../../src/base/format/figures.js';
-import { withoutEmpty } from '../../src/base/format/table.js';
+import { benchmarks } from '../../benchmarks/catalogue.ts';
+import { benchmark, type Result } from '../../benchmarks/harness/benchmark.ts';
+import { ms } from '../../src/base/format/figures.ts';
+import { withoutEmpty } from '../../src/base/format/table.ts';
 
 const record = benchmark({
   ...{ name: 'x', question: 'How long?', method: '', examples: {}, tiny: '', options: {} },

@@ -8,8 +8,8 @@ import {
   countersInBalsa,
   countersInRedis,
   redisConnections,
-} from '../../benchmarks/jobs/counters.js';
-import { createCluster } from '../../src/index.js';
+} from '../../benchmarks/jobs/counters.ts';
+import { createCluster } from '../../src/index.ts';
 
 async function committed(store, { keys, atOnce }): Promise<Counters> {
   const counters = new Counters(store, keys);

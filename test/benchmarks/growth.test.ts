@@ -3,9 +3,9 @@
  * faster than the amount of data.
  */
 import test from 'ava';
-import { growth, type SizeFigures, steepestOf } from '../../benchmarks/growth.js';
-import { dataBytesOf } from '../../benchmarks/jobs/keys.js';
-import { sectionOf } from '../../benchmarks/report/page.js';
+import { growth, type SizeFigures, steepestOf } from '../../benchmarks/growth.ts';
+import { dataBytesOf } from '../../benchmarks/jobs/keys.ts';
+import { sectionOf } from '../../benchmarks/report/page.ts';
 
 /** Calls that cost the same at each size, and memory that grows exactly as the data does. */
 function sizeOf(keys: number, openMs: number): SizeFigures {

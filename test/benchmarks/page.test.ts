@@ -4,14 +4,14 @@
  */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
-import { benchmarks, commandOf } from '../../benchmarks/catalogue.js';
-import type { Result } from '../../benchmarks/harness/benchmark.js';
-import { withReference } from '../../benchmarks/harness/ratio-row.js';
-import { defaultSections } from '../../benchmarks/report/default-sections.js';
-import { sectionOf, withSection } from '../../benchmarks/report/page.js';
-import { withSpeeds } from '../../benchmarks/report/readme.js';
-import { planOf } from '../../benchmarks/report/runs.js';
-import { sections } from '../../benchmarks/report/sections.js';
+import { benchmarks, commandOf } from '../../benchmarks/catalogue.ts';
+import type { Result } from '../../benchmarks/harness/benchmark.ts';
+import { withReference } from '../../benchmarks/harness/ratio-row.ts';
+import { defaultSections } from '../../benchmarks/report/default-sections.ts';
+import { sectionOf, withSection } from '../../benchmarks/report/page.ts';
+import { withSpeeds } from '../../benchmarks/report/readme.ts';
+import { planOf } from '../../benchmarks/report/runs.ts';
+import { sections } from '../../benchmarks/report/sections.ts';
 
 const read = (path: string): Promise<string> =>
   readFile(new URL(`../../../${path}`, import.meta.url), 'utf8');

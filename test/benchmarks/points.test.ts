@@ -4,16 +4,16 @@
  * also covers fault schedules (`--fault`), finding a run's bottleneck, and the CSV output.
  */
 import test from 'ava';
-import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.js';
-import { advisedTimeoutMs, latencyBoundsOf } from '../../benchmarks/cluster/latency-model.js';
-import { delaysOf, linksOf } from '../../benchmarks/cluster/links.js';
-import { bottleneckOf } from '../../benchmarks/cluster/notes.js';
-import { nodeIdsOf, pointOf } from '../../benchmarks/cluster/point.js';
-import { checkPoints } from '../../benchmarks/cluster/point-checks.js';
-import type { RunResult } from '../../benchmarks/cluster/run.js';
-import { scheduleOf } from '../../benchmarks/cluster/schedule.js';
-import { csvOf } from '../../src/base/format/csv.js';
-import { Prng } from '../../src/base/prng.js';
+import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.ts';
+import { advisedTimeoutMs, latencyBoundsOf } from '../../benchmarks/cluster/latency-model.ts';
+import { delaysOf, linksOf } from '../../benchmarks/cluster/links.ts';
+import { bottleneckOf } from '../../benchmarks/cluster/notes.ts';
+import { nodeIdsOf, pointOf } from '../../benchmarks/cluster/point.ts';
+import { checkPoints } from '../../benchmarks/cluster/point-checks.ts';
+import type { RunResult } from '../../benchmarks/cluster/run.ts';
+import { scheduleOf } from '../../benchmarks/cluster/schedule.ts';
+import { csvOf } from '../../src/base/format/csv.ts';
+import { Prng } from '../../src/base/prng.ts';
 
 test('with a simulated network (even without delay) or a fault, reads use ReadIndex instead of shared memory', (t) => {
   const modes = [{}, { delayMs: 0 }, { fault: 'crash-n1@1s' }].map((one) => pointOf(one).readMode);

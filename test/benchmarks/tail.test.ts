@@ -2,8 +2,8 @@
  * Tests the tail latency benchmark, which sends writes at a fixed rate and measures their latency.
  */
 import test from 'ava';
-import { latenciesAtRate, noStore } from '../../benchmarks/jobs/loads.js';
-import type { LoadTarget } from '../../src/lab/load/load-options.js';
+import { latenciesAtRate, noStore } from '../../benchmarks/jobs/loads.ts';
+import type { LoadTarget } from '../../src/lab/load/load-options.ts';
 
 const input = { keys: 10, rate: 1_000, seconds: 0.2, seed: 1 };
 

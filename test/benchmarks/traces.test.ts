@@ -6,8 +6,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
-import { generatedTraces, hitsOfLru, readTrace } from '../../benchmarks/cache/traces.js';
-import { directoryOf } from '../support/directory.js';
+import { generatedTraces, hitsOfLru, readTrace } from '../../benchmarks/cache/traces.ts';
+import { directoryOf } from '../support/directory.ts';
 
 test('an exact LRU evicts the key that was used least recently', (t) => {
   const keys = [1, 2, 1, 3, 1, 2, 3, 3];

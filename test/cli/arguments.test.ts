@@ -3,10 +3,10 @@
  */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
-import { benchmarks } from '../../benchmarks/catalogue.js';
-import { runCommandLine } from '../../src/cli/command-line.js';
-import { balsa, type Ended } from './balsa.js';
-import { balsaHere, inProcess } from './in-process.js';
+import { benchmarks } from '../../benchmarks/catalogue.ts';
+import { runCommandLine } from '../../src/cli/command-line.ts';
+import { balsa, type Ended } from './balsa.ts';
+import { balsaHere, inProcess } from './in-process.ts';
 
 const run = (args: readonly string[]): Promise<Ended> => inProcess(runCommandLine, args);
 

@@ -6,7 +6,7 @@ import { type ChildProcess, execFile } from 'node:child_process';
 import { on } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { hangMs } from '../support/hang.js';
+import { hangMs } from '../support/hang.ts';
 
 export interface Ended {
   readonly exitCode: number | null;

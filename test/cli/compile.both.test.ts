@@ -5,9 +5,9 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { builtFile } from '../../src/built-file.js';
-import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.js';
-import { soak, test } from '../support/soak.js';
+import { builtFile } from '../../src/built-file.ts';
+import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.ts';
+import { soak, test } from '../support/soak.ts';
 
 function copyOfPackage(t: ExecutionContext): string {
   const cwd = emptyProject(t);

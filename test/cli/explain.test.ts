@@ -6,7 +6,7 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { balsaHere } from './in-process.js';
+import { balsaHere } from './in-process.ts';
 
 test("each step of figure-8 shows the nodes' logs with the same term numbers as the Raft paper", async (t) => {
   const { stdout, exitCode } = await balsaHere(['explain', 'figure-8']);

@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../support/directory.js';
-import { balsa } from './balsa.js';
+import { directoryOf } from '../support/directory.ts';
+import { balsa } from './balsa.ts';
 
 const onUnix = process.platform === 'win32' ? test.serial.skip : test.serial;
 

@@ -3,9 +3,9 @@
  * options.
  */
 import test from 'ava';
-import { createProgram } from '../../src/cli/command-line.js';
-import { createOutput } from '../../src/cli/terminal/terminal.js';
-import { balsaHere } from './in-process.js';
+import { createProgram } from '../../src/cli/command-line.ts';
+import { createOutput } from '../../src/cli/terminal/terminal.ts';
+import { balsaHere } from './in-process.ts';
 
 const output = createOutput({ write: () => undefined }, {});
 const terminal = { stdout: output, stderr: output, signal: AbortSignal.abort() };

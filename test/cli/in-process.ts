@@ -1,8 +1,8 @@
 /** Runs a command line in the test's own process, which is much faster than spawning `balsa`. */
-import type { CommandContext } from '../../src/cli/command.js';
-import { runCommandLine } from '../../src/cli/command-line.js';
-import { createOutput } from '../../src/cli/terminal/terminal.js';
-import type { Ended } from './balsa.js';
+import type { CommandContext } from '../../src/cli/command.ts';
+import { runCommandLine } from '../../src/cli/command-line.ts';
+import { createOutput } from '../../src/cli/terminal/terminal.ts';
+import type { Ended } from './balsa.ts';
 
 /** Runs `balsa` with these arguments and no standard input. */
 export function balsaHere(args: readonly string[]): Promise<Ended> {

@@ -2,10 +2,10 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { type Ended, lineWith, type Preload, pathOf, type Running, start } from './balsa.js';
-import { closedPlace } from './store/stores.js';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { type Ended, lineWith, type Preload, pathOf, type Running, start } from './balsa.ts';
+import { closedPlace } from './store/stores.ts';
 
 /** Runs `balsa start` and waits for the output line that contains this verb. */
 async function startedUntil(verb: string, preload: Preload = {}): Promise<Running> {

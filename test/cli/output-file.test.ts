@@ -2,8 +2,8 @@
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { checkOutputFile } from '../../src/cli/output-file.js';
-import { directoryOf } from '../support/directory.js';
+import { checkOutputFile } from '../../src/cli/output-file.ts';
+import { directoryOf } from '../support/directory.ts';
 
 test('the check leaves no file behind, and keeps a symlink whose target does not exist yet', async (t) => {
   const directory = directoryOf(t);

@@ -1,7 +1,7 @@
 /** Tests `balsa start`, the demo that injects faults into a cluster and verifies its writes. */
-import { soak, test } from '../support/soak.js';
-import { forgetFirstKeys } from './fixtures/forgetful.js';
-import { balsaHere } from './in-process.js';
+import { soak, test } from '../support/soak.ts';
+import { forgetFirstKeys } from './fixtures/forgetful.ts';
+import { balsaHere } from './in-process.ts';
 
 test.serial('balsa start prints every step of its demo and ends with a summary', async (t) => {
   const ended = await balsaHere(['start', '--seconds', '0.2', '--seed', '7']);

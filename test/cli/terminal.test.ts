@@ -1,6 +1,6 @@
 /** Tests when the CLI colors its output, depending on the terminal and the environment. */
 import test from 'ava';
-import { createOutput } from '../../src/cli/terminal/terminal.js';
+import { createOutput } from '../../src/cli/terminal/terminal.ts';
 
 const cases = [
   { isTTY: true, env: {}, isColoured: true },

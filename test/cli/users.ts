@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import type { OpenOptions } from '../../src/index.js';
-import type { User } from './balsa.js';
+import type { OpenOptions } from '../../src/index.ts';
+import type { User } from './balsa.ts';
 
 const file = fileURLToPath(new URL('./fixtures/opens-store.js', import.meta.url));
 const isRoot = process.geteuid?.() === 0;

@@ -3,7 +3,7 @@
  * times are in milliseconds.
  */
 import test from 'ava';
-import { Backlog } from '../../src/client/batches/backlog.js';
+import { Backlog } from '../../src/client/batches/backlog.ts';
 
 const resendMs = 500;
 

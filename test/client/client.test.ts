@@ -6,9 +6,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import type { ClientOptions } from '../../src/client/options.js';
-import { FakeCluster, serialsOf } from './fake-cluster.js';
-import { watch } from './watch.js';
+import type { ClientOptions } from '../../src/client/options.ts';
+import { FakeCluster, serialsOf } from './fake-cluster.ts';
+import { watch } from './watch.ts';
 
 test('set, cas, delete and get each resolve to their own result when sent together', async (t) => {
   await using cluster = new FakeCluster();

@@ -1,6 +1,6 @@
 /** Tests edge cases of the `balsa`, `json` and `bytes` codecs, which convert values to bytes. */
 import test from 'ava';
-import { codecs } from '../../src/api/codec.js';
+import { codecs } from '../../src/api/codec.ts';
 
 test("the balsa codec distinguishes another codec's data from an unreadable value", (t) => {
   const { decode } = codecs.balsa;

@@ -7,7 +7,7 @@ import {
   type Reaction,
   type Request,
   serialsOf,
-} from './fake-cluster.js';
+} from './fake-cluster.ts';
 
 /**
  * Applies these reactions to the first requests, in order. Later requests, and all session

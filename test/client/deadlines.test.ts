@@ -3,9 +3,9 @@
  * Each call has a deadline, which is disposed when the call finishes.
  */
 import test from 'ava';
-import { Deadlines } from '../../src/api/transactions/deadlines.js';
-import { Interruption } from '../../src/base/time/interruption.js';
-import { VirtualTime } from '../../src/lab/sim/virtual-time.js';
+import { Deadlines } from '../../src/api/transactions/deadlines.ts';
+import { Interruption } from '../../src/base/time/interruption.ts';
+import { VirtualTime } from '../../src/lab/sim/virtual-time.ts';
 
 const never = new Promise(() => undefined);
 

@@ -4,11 +4,11 @@
  * (`consistency: 'stale'`) may be served by any node, even one that lags.
  */
 import test from 'ava';
-import { createMemberTable } from '../../src/base/memory/member-table.js';
-import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
-import { reactions, ready, writes } from './conversation.js';
-import type { FakeCluster } from './fake-cluster.js';
-import { causeCode, messageOf, watch } from './watch.js';
+import { createMemberTable } from '../../src/base/memory/member-table.ts';
+import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.ts';
+import { reactions, ready, writes } from './conversation.ts';
+import type { FakeCluster } from './fake-cluster.ts';
+import { causeCode, messageOf, watch } from './watch.ts';
 
 const full = { code: 'RAFT_STORAGE_FAILED', message: 'ENOSPC: no space left' };
 

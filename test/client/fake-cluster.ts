@@ -11,23 +11,23 @@ import {
   type Lane,
   type LinkBuffers,
   type RingOptions,
-} from '../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
-import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
-import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
+} from '../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.ts';
+import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.ts';
+import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.ts';
 import {
   createMemberTable,
   type Member,
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../../src/base/memory/member-table.js';
-import type { ClientActor } from '../../src/client/client-actor.js';
-import { EmbeddedClient } from '../../src/client/embedded-client.js';
-import type { ClientOptions } from '../../src/client/options.js';
-import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
-import { viewOf } from '../../src/protocol/bytes.js';
-import { batchField } from '../../src/protocol/command.js';
+} from '../../src/base/memory/member-table.ts';
+import type { ClientActor } from '../../src/client/client-actor.ts';
+import { EmbeddedClient } from '../../src/client/embedded-client.ts';
+import type { ClientOptions } from '../../src/client/options.ts';
+import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.ts';
+import { viewOf } from '../../src/protocol/bytes.ts';
+import { batchField } from '../../src/protocol/command.ts';
 import {
   clientFrame,
   leaderHintBytes,
@@ -36,11 +36,11 @@ import {
   readHeaderBytes,
   rejectionBytes,
   rejectionCode,
-} from '../../src/protocol/frames.js';
-import type { StoreOptions } from '../../src/replica/boot.js';
-import { StoreReader } from '../../src/state-machine/reader.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { ManualClock } from './manual-clock.js';
+} from '../../src/protocol/frames.ts';
+import type { StoreOptions } from '../../src/replica/boot.ts';
+import { StoreReader } from '../../src/state-machine/reader.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { ManualClock } from './manual-clock.ts';
 
 /** How a node handles a request. */
 export type Reaction =

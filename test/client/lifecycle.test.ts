@@ -8,8 +8,8 @@
  */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
-import { FakeCluster, serialsOf } from './fake-cluster.js';
-import { messageOf, watch } from './watch.js';
+import { FakeCluster, serialsOf } from './fake-cluster.ts';
+import { messageOf, watch } from './watch.ts';
 
 test('a call that is aborted before it is sent rejects with the reason and sends no request', async (t) => {
   await using cluster = new FakeCluster();

@@ -1,5 +1,5 @@
 /** A clock for tests, whose time advances only when the test says so. */
-import type { Clock, Timer } from '../../src/base/time/clock.js';
+import type { Clock, Timer } from '../../src/base/time/clock.ts';
 
 interface Alarm {
   readonly dueMs: number;

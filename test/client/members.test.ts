@@ -6,12 +6,12 @@
  * served by any node, even one that lags.
  */
 import test from 'ava';
-import type { RaftError } from '../../src/base/errors.js';
-import { createMemberTable, publishMembership } from '../../src/base/memory/member-table.js';
-import { Routing } from '../../src/client/routing/routing.js';
-import { reactions, ready, writes } from './conversation.js';
-import type { FakeCluster } from './fake-cluster.js';
-import { messageOf, watch } from './watch.js';
+import type { RaftError } from '../../src/base/errors.ts';
+import { createMemberTable, publishMembership } from '../../src/base/memory/member-table.ts';
+import { Routing } from '../../src/client/routing/routing.ts';
+import { reactions, ready, writes } from './conversation.ts';
+import type { FakeCluster } from './fake-cluster.ts';
+import { messageOf, watch } from './watch.ts';
 
 const fourth = { id: 'n4', actor: 4, slot: 3 };
 

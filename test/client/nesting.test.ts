@@ -4,8 +4,8 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { propertySeed } from '../support/seeds.js';
-import { Simulated } from './simulated.js';
+import { propertySeed } from '../support/seeds.ts';
+import { Simulated } from './simulated.ts';
 
 async function pause(microtasks: number): Promise<void> {
   for (let left = microtasks; left > 0; left -= 1) await undefined;

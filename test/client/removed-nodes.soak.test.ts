@@ -6,9 +6,9 @@ import { readFileSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { connect, createCluster } from '../../src/index.js';
-import { hangMs } from '../support/hang.js';
-import { until } from '../support/until.js';
+import { connect, createCluster } from '../../src/index.ts';
+import { hangMs } from '../support/hang.ts';
+import { until } from '../support/until.ts';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -7,11 +7,11 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
-import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.js';
-import type { Peeked } from '../cluster/fixtures/peeking-thread.js';
-import { soak } from '../support/soak.js';
-import { until } from '../support/until.js';
-import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.js';
+import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.ts';
+import type { Peeked } from '../cluster/fixtures/peeking-thread.ts';
+import { soak } from '../support/soak.ts';
+import { until } from '../support/until.ts';
+import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.ts';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const idsOf = (cluster: Cluster): string[] => cluster.status().nodes.map(({ id }) => id);

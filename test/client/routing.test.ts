@@ -4,8 +4,8 @@
  * tells a client which node is the leader.
  */
 import test from 'ava';
-import { isRegistration, reactions, ready, writes } from './conversation.js';
-import { messageOf, watch } from './watch.js';
+import { isRegistration, reactions, ready, writes } from './conversation.ts';
+import { messageOf, watch } from './watch.ts';
 
 test('a rejection that names the leader redirects the request immediately', async (t) => {
   await using cluster = await ready();

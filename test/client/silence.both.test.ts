@@ -3,12 +3,12 @@
  * by an injected fault), stalled (its thread does not run), or has its leases revoked. The nodes
  * are real and run in virtual time. A lock or lease has an abort signal that fires when it is lost.
  */
-import type { Lock } from '../../src/api/store.js';
-import { Prng } from '../../src/base/prng.js';
-import type { SimClient } from '../../src/lab/sim/client.js';
-import { seedsOf } from '../support/seeds.js';
-import { soak, test } from '../support/soak.js';
-import { Simulated } from './simulated.js';
+import type { Lock } from '../../src/api/store.ts';
+import { Prng } from '../../src/base/prng.ts';
+import type { SimClient } from '../../src/lab/sim/client.ts';
+import { seedsOf } from '../support/seeds.ts';
+import { soak, test } from '../support/soak.ts';
+import { Simulated } from './simulated.ts';
 
 /** The first client reads shared memory. */
 async function open(seed = 1) {

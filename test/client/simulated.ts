@@ -2,10 +2,10 @@
  * Provides `Simulated`, a cluster of real nodes and clients that runs on one thread in virtual
  * time.
  */
-import type { Client } from '../../src/client/client.js';
-import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
-import type { ScenarioOptions } from '../../src/lab/sim/scenario.js';
-import type { StoreOptions } from '../../src/replica/boot.js';
+import type { Client } from '../../src/client/client.ts';
+import { SimulatedCluster } from '../../src/lab/sim/cluster.ts';
+import type { ScenarioOptions } from '../../src/lab/sim/scenario.ts';
+import type { StoreOptions } from '../../src/replica/boot.ts';
 
 export const kibi: number = 2 ** 10;
 export const mebi: number = 2 ** 20;

@@ -1,5 +1,5 @@
 /** Provides `watch()`, which lets a test inspect a promise's state synchronously. */
-import { isRaftError } from '../../src/base/errors.js';
+import { isRaftError } from '../../src/base/errors.ts';
 
 export interface Watched<T> {
   state: 'pending' | 'done' | 'failed';

@@ -1,10 +1,10 @@
 /** Tests the basics of a real cluster: elections, reads and writes, events, status and waits. */
 
 import { setEnvironmentData } from 'node:worker_threads';
-import { deletion } from '../../src/api/basic-store.js';
-import { createCluster } from '../../src/index.js';
-import { soak, test } from '../support/soak.js';
-import { until } from '../support/until.js';
+import { deletion } from '../../src/api/basic-store.ts';
+import { createCluster } from '../../src/index.ts';
+import { soak, test } from '../support/soak.ts';
+import { until } from '../support/until.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -4,10 +4,10 @@
  */
 import { join } from 'node:path';
 import test from 'ava';
-import { type Cluster, createCluster } from '../../src/index.js';
-import { balsaHere } from '../cli/in-process.js';
-import { directoryOf } from '../support/directory.js';
-import { until } from '../support/until.js';
+import { type Cluster, createCluster } from '../../src/index.ts';
+import { balsaHere } from '../cli/in-process.ts';
+import { directoryOf } from '../support/directory.ts';
+import { until } from '../support/until.ts';
 
 let modules = 0;
 

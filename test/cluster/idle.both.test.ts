@@ -4,11 +4,11 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import type { Cluster } from '../../src/index.js';
-import { createCluster } from '../../src/index.js';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { quiescence } from './quiescence.js';
+import type { Cluster } from '../../src/index.ts';
+import { createCluster } from '../../src/index.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { quiescence } from './quiescence.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -3,16 +3,16 @@
  * of the ring buffers that carry messages between nodes.
  */
 import test from 'ava';
-import { allocateLink } from '../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
-import { allocateSpace, Space } from '../../src/actor/space.js';
-import { createMemberTable } from '../../src/base/memory/member-table.js';
-import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
-import type { ClusterMembers, MemberNode } from '../../src/cluster/members.js';
-import { specOf } from '../../src/cluster/node-spec.js';
-import { resolveOptions } from '../../src/cluster/options.js';
-import type { NodeRecord } from '../../src/replica/node/node-record.js';
-import { encodeMessage } from '../../src/replica/wire.js';
+import { allocateLink } from '../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.ts';
+import { allocateSpace, Space } from '../../src/actor/space.ts';
+import { createMemberTable } from '../../src/base/memory/member-table.ts';
+import { bulkBytesOf } from '../../src/cluster/inflight-window.ts';
+import type { ClusterMembers, MemberNode } from '../../src/cluster/members.ts';
+import { specOf } from '../../src/cluster/node-spec.ts';
+import { resolveOptions } from '../../src/cluster/options.ts';
+import type { NodeRecord } from '../../src/replica/node/node-record.ts';
+import { encodeMessage } from '../../src/replica/wire.ts';
 
 for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {
   test(`the largest AppendEntries message fits into the ring buffer (entryBytesMax: ${entryBytesMax})`, (t) => {

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import test from 'ava';
-import { type ClusterEvent, createCluster } from '../../src/index.js';
+import { type ClusterEvent, createCluster } from '../../src/index.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 

@@ -3,7 +3,7 @@
  * polls how often each node has read its mailbox.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Cluster } from '../../src/index.js';
+import type { Cluster } from '../../src/index.ts';
 
 /** Several heartbeats, also at the default `heartbeatMs`. */
 const silenceMs = 300;

@@ -2,8 +2,8 @@
  * Tests `waitForReplay()`, which delays a cluster's startup while the leader applies a long log.
  */
 import test from 'ava';
-import type { Clock } from '../../src/base/time/clock.js';
-import { waitForReplay } from '../../src/cluster/replay-wait.js';
+import type { Clock } from '../../src/base/time/clock.ts';
+import { waitForReplay } from '../../src/cluster/replay-wait.ts';
 
 /** A clock whose timers fire immediately. */
 const clock = {

@@ -3,8 +3,8 @@
  * received.
  */
 import test from 'ava';
-import { createCluster } from '../../src/index.js';
-import { virtually } from '../features/queue/helpers.js';
+import { createCluster } from '../../src/index.ts';
+import { virtually } from '../features/queue/helpers.ts';
 
 test.serial('modifying the array of cluster.nodes does not affect the cluster', async (t) => {
   await using cluster = await createCluster({ threads: 0 });

@@ -9,9 +9,9 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
-import { type Cluster, createCluster } from '../../src/index.js';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
+import { type Cluster, createCluster } from '../../src/index.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -8,9 +8,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Piscina } from 'piscina';
-import { poolOptions } from '../../src/built-file.js';
-import { connect, createCluster } from '../../src/index.js';
-import { soak, test } from '../support/soak.js';
+import { poolOptions } from '../../src/built-file.ts';
+import { connect, createCluster } from '../../src/index.ts';
+import { soak, test } from '../support/soak.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const fixture = (name: string): URL => new URL(`fixtures/${name}`, import.meta.url);

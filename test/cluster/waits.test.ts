@@ -3,11 +3,11 @@
  * converged when they have applied the same log entries and hold the same data.
  */
 import test from 'ava';
-import { RaftError } from '../../src/base/errors.js';
-import { type Clock, systemClock } from '../../src/base/time/clock.js';
-import type { Assembly } from '../../src/cluster/assembly.js';
-import { Waits } from '../../src/cluster/waits.js';
-import type { ClusterStatus, Inspection } from '../../src/status/status.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { type Clock, systemClock } from '../../src/base/time/clock.ts';
+import type { Assembly } from '../../src/cluster/assembly.ts';
+import { Waits } from '../../src/cluster/waits.ts';
+import type { ClusterStatus, Inspection } from '../../src/status/status.ts';
 
 const assembly = { closing: new AbortController().signal, clock: systemClock as Clock } as Assembly;
 

@@ -1,6 +1,6 @@
 /** Tests that every release in CHANGELOG.md has the same three sections. */
 import test from 'ava';
-import { pages } from './markdown.js';
+import { pages } from './markdown.ts';
 
 const changelog = pages.find(({ path }) => path === 'CHANGELOG.md')?.text ?? '';
 const releases = changelog

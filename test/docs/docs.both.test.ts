@@ -13,11 +13,11 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { transformSync } from 'esbuild';
-import { emptyProject, link, root } from '../package/project.js';
-import { hangMs } from '../support/hang.js';
-import { slow } from '../support/slow.js';
-import { soak, test } from '../support/soak.js';
-import { examplesOf, type Page, pages } from './markdown.js';
+import { emptyProject, link, root } from '../package/project.ts';
+import { hangMs } from '../support/hang.ts';
+import { slow } from '../support/slow.ts';
+import { soak, test } from '../support/soak.ts';
+import { examplesOf, type Page, pages } from './markdown.ts';
 
 /** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
 const runner = `

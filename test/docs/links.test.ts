@@ -4,10 +4,10 @@
 import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import test from 'ava';
-import { reservedPrefixes } from '../../src/protocol/reserved-keys.js';
-import { manifest } from '../package/project.js';
-import { readSources } from '../tidy/source.js';
-import { type Page, pages } from './markdown.js';
+import { reservedPrefixes } from '../../src/protocol/reserved-keys.ts';
+import { manifest } from '../package/project.ts';
+import { readSources } from '../tidy/source.ts';
+import { type Page, pages } from './markdown.ts';
 
 const root = new URL('../../../', import.meta.url);
 const sources = readSources(root, /\.(?:ts|js|cjs|mjs|md|html|css|chi|txt|json)$/);

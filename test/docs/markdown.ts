@@ -1,5 +1,5 @@
 /** Provides the project's Markdown pages and the code examples that they contain. */
-import { readSources } from '../tidy/source.js';
+import { readSources } from '../tidy/source.ts';
 
 export interface Page {
   /** The path relative to the project root. */

@@ -10,12 +10,12 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { createCluster } from '../../src/index.js';
-import { functionOf } from '../lab/test/recipes/recipe-code.js';
-import { directoryOf } from '../support/directory.js';
-import { hangMs } from '../support/hang.js';
-import { soak, test } from '../support/soak.js';
-import { exampleFiles } from './markdown.js';
+import { createCluster } from '../../src/index.ts';
+import { functionOf } from '../lab/test/recipes/recipe-code.ts';
+import { directoryOf } from '../support/directory.ts';
+import { hangMs } from '../support/hang.ts';
+import { soak, test } from '../support/soak.ts';
+import { exampleFiles } from './markdown.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 

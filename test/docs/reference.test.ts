@@ -11,19 +11,19 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import type { Command } from 'commander';
-import { limitsOf } from '../../build/reference/options/limits.js';
-import { optionRow } from '../../build/reference/options/option-row.js';
-import { anchorOf } from '../../build/reference/pages/markdown.js';
-import { phraseTable } from '../../build/reference/pages/phrase-table.js';
-import { flag, integer, protective } from '../../src/base/options/options.js';
-import { lazy } from '../support/lazy.js';
+import { limitsOf } from '../../build/reference/options/limits.ts';
+import { optionRow } from '../../build/reference/options/option-row.ts';
+import { anchorOf } from '../../build/reference/pages/markdown.ts';
+import { phraseTable } from '../../build/reference/pages/phrase-table.ts';
+import { flag, integer, protective } from '../../src/base/options/options.ts';
+import { lazy } from '../support/lazy.ts';
 
 // Pretend to be another machine, so that a machine-dependent default makes the pages look stale.
 Object.assign(os, { availableParallelism: () => 61, tmpdir: () => '/elsewhere' });
 syncBuiltinESMExports();
-const { makeReference } = await import('../../build/reference/reference.js');
-const { createProgram } = await import('../../src/cli/command-line.js');
-const { createOutput } = await import('../../src/cli/terminal/terminal.js');
+const { makeReference } = await import('../../build/reference/reference.ts');
+const { createProgram } = await import('../../src/cli/command-line.ts');
+const { createOutput } = await import('../../src/cli/terminal/terminal.ts');
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const reference = lazy(() => makeReference(root));

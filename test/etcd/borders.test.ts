@@ -6,10 +6,10 @@
  * restored from a backup, the store rereads a key at a revision that it has seen before.
  */
 import test from 'ava';
-import { classifyFailure } from '../../src/etcd/failure.js';
-import { codeOf, inShort } from '../api/suite/stage.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import { refusal } from './simulated/keys.js';
+import { classifyFailure } from '../../src/etcd/failure.ts';
+import { codeOf, inShort } from '../api/suite/stage.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import { refusal } from './simulated/keys.ts';
 
 async function twoStores(limits = {}) {
   const etcd = new DrivenEtcd();

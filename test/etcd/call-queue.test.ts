@@ -1,10 +1,10 @@
 /** Tests how many calls the etcd store's queue runs concurrently under a memory budget. */
 import test from 'ava';
-import { BudgetShare } from '../../src/api/call-budget.js';
-import { OutstandingBytes } from '../../src/api/client-limits.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { CallQueue } from '../../src/etcd/call-queue.js';
-import { etcdLimits } from '../../src/etcd/limits.js';
+import { BudgetShare } from '../../src/api/call-budget.ts';
+import { OutstandingBytes } from '../../src/api/client-limits.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { CallQueue } from '../../src/etcd/call-queue.ts';
+import { etcdLimits } from '../../src/etcd/limits.ts';
 
 /** Queues 1,000 calls, waits for all of them, and returns how many started immediately. */
 async function begun(bytes: number, share?: BudgetShare): Promise<number> {

@@ -4,7 +4,7 @@
  * comparisons to check that the lock is still held.
  */
 import test from 'ava';
-import { DrivenEtcd } from './simulated/driven.js';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 test.serial(
   'a withLock() callback that never finishes does not affect the timers of a later simulation',

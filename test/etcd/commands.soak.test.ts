@@ -4,12 +4,12 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openStore } from '../../src/index.js';
-import { type Ended, lineWith, start } from '../cli/balsa.js';
-import { balsaHere } from '../cli/in-process.js';
-import { patient } from '../cli/store/stores.js';
-import { directoryOf } from '../support/directory.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
+import { openStore } from '../../src/index.ts';
+import { type Ended, lineWith, start } from '../cli/balsa.ts';
+import { balsaHere } from '../cli/in-process.ts';
+import { patient } from '../cli/store/stores.ts';
+import { directoryOf } from '../support/directory.ts';
+import { etcdOfFile, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile({ size: 1 });
 

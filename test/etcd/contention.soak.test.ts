@@ -3,8 +3,8 @@
  * Some calls, such as `increment()`, must read the key and then commit a conditional write, which
  * they retry after a conflict. `once` is the option for an idempotency key.
  */
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from './members.js';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from './members.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 let serial = 0;

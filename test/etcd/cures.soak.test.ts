@@ -3,10 +3,10 @@
  * leader is killed. Each bug has a program that reproduces it and a "cure", which is the same logic
  * written correctly with balsa.
  */
-import { openStore } from '../../src/open-store.js';
-import { bugs } from '../lab/test/public-bugs/bugs.js';
-import { until } from '../support/until.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
+import { openStore } from '../../src/open-store.ts';
+import { bugs } from '../lab/test/public-bugs/bugs.ts';
+import { until } from '../support/until.ts';
+import { etcdOfFile, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile();
 

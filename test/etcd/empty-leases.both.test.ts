@@ -7,13 +7,13 @@
  * scans to limit their cost, and scans once more in `close()`.
  */
 
-import { Prng } from '../../src/base/prng.js';
-import type { EtcdStore } from '../../src/etcd/store.js';
-import { sized, test, times } from '../support/soak.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import type { Weaknesses } from './simulated/etcd.js';
-import { refusal } from './simulated/keys.js';
-import { spansOutside } from './spans-outside.js';
+import { Prng } from '../../src/base/prng.ts';
+import type { EtcdStore } from '../../src/etcd/store.ts';
+import { sized, test, times } from '../support/soak.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import type { Weaknesses } from './simulated/etcd.ts';
+import { refusal } from './simulated/keys.ts';
+import { spansOutside } from './spans-outside.ts';
 
 const monthMs = 30 * 86_400_000;
 /** The most by which a lease may outlast the TTL of its key, according to the manual. */

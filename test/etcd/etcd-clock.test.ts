@@ -3,11 +3,11 @@ import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import test from 'ava';
-import { sleep } from '../../src/base/time/clock.js';
-import { EtcdClock } from '../../src/etcd/connection/etcd-clock.js';
-import { readHttpDate } from '../../src/etcd/connection/http-date.js';
-import { listen } from './relay.js';
-import { DrivenEtcd } from './simulated/driven.js';
+import { sleep } from '../../src/base/time/clock.ts';
+import { EtcdClock } from '../../src/etcd/connection/etcd-clock.ts';
+import { readHttpDate } from '../../src/etcd/connection/http-date.ts';
+import { listen } from './relay.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 const date = 'Thu, 01 Jan 2026 00:00:07 GMT';
 const version = '{"etcdserver":"3.4.23"}';

@@ -5,9 +5,9 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { reserve, seats } from '../../examples/seats.js';
-import { openStore } from '../../src/index.js';
-import { etcdOfFile, soakWithEtcd, urlOf } from './members.js';
+import { reserve, seats } from '../../examples/seats.ts';
+import { openStore } from '../../src/index.ts';
+import { etcdOfFile, soakWithEtcd, urlOf } from './members.ts';
 
 const program = fileURLToPath(new URL('../../examples/sell-seats.js', import.meta.url));
 const etcd = etcdOfFile();

@@ -7,7 +7,7 @@
  * about the same time share a lease.
  */
 import test from 'ava';
-import { sleep } from '../../src/base/time/clock.js';
+import { sleep } from '../../src/base/time/clock.ts';
 import {
   firstDueId,
   leaseIdOf,
@@ -15,10 +15,10 @@ import {
   widthsMs,
   windowAround,
   windowOf,
-} from '../../src/etcd/leases/expiry-window.js';
-import { callsOnExpiredKey, setKeysAround } from '../api/suite/expired-keys.js';
-import { all, codeOf } from '../api/suite/stage.js';
-import { DrivenEtcd } from './simulated/driven.js';
+} from '../../src/etcd/leases/expiry-window.ts';
+import { callsOnExpiredKey, setKeysAround } from '../api/suite/expired-keys.ts';
+import { all, codeOf } from '../api/suite/stage.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 const minute = { ttlMs: 60_000 };
 const entriesOf = (count: number, prefix = 'k'): [string, number][] =>

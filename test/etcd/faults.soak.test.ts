@@ -4,17 +4,17 @@
  * `error.settle()` finds out whether it was applied.
  */
 import { once } from 'node:events';
-import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
-import type { Store } from '../../src/api/store.js';
-import { isRaftError } from '../../src/base/errors.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import type { HistoryEvent } from '../../src/lab/check/event.js';
-import { checkHistory } from '../../src/lab/check/history-check.js';
-import { operationsOf } from '../../src/lab/check/operation.js';
-import { HistoryRecorder } from '../../src/lab/faults/recorder.js';
-import { until } from '../api/suite/stage.js';
-import { ask, etcdOfFile, leaseNamed, urlOf, withEtcd } from './members.js';
+import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.ts';
+import type { Store } from '../../src/api/store.ts';
+import { isRaftError } from '../../src/base/errors.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import type { HistoryEvent } from '../../src/lab/check/event.ts';
+import { checkHistory } from '../../src/lab/check/history-check.ts';
+import { operationsOf } from '../../src/lab/check/operation.ts';
+import { HistoryRecorder } from '../../src/lab/faults/recorder.ts';
+import { until } from '../api/suite/stage.ts';
+import { ask, etcdOfFile, leaseNamed, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile();
 

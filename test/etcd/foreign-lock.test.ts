@@ -2,9 +2,9 @@
  * Tests that balsa's locks are compatible with etcd's native locks, which `etcdctl lock` uses. The
  * tests take native locks through etcd's lock service.
  */
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { all } from '../api/suite/stage.js';
-import { ask, base64, etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from './members.js';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { all } from '../api/suite/stage.ts';
+import { ask, base64, etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const patient = { requestTimeoutMs: 60_000 };

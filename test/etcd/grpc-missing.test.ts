@@ -3,8 +3,8 @@
  * not be loaded.
  */
 import test from 'ava';
-import type { RaftError } from '../../src/base/errors.js';
-import { loadGrpc } from '../../src/etcd/connection/grpc.js';
+import type { RaftError } from '../../src/base/errors.ts';
+import { loadGrpc } from '../../src/etcd/connection/grpc.ts';
 
 /** What the shims in build/grpc/ throw, with the error of the import as its cause. */
 const notBundled = 'the bundle does not contain it';

@@ -4,12 +4,12 @@
  * per request, of which the `exactlyOnce` and `once` options each use one. With the `exactlyOnce` option,
  * the store detects duplicate requests.
  */
-import { loadEnvironment } from '../../src/etcd/environment.js';
-import { resolveEtcdOptions } from '../../src/etcd/options.js';
-import { EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf } from '../api/suite/stage.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
-import { Relay } from './relay.js';
+import { loadEnvironment } from '../../src/etcd/environment.ts';
+import { resolveEtcdOptions } from '../../src/etcd/options.ts';
+import { EtcdStore, openEtcdStore } from '../../src/etcd/store.ts';
+import { codeOf } from '../api/suite/stage.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.ts';
+import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };

@@ -4,11 +4,11 @@
  * later write has succeeded. Also tests the footprint of the hidden keys that make this possible.
  */
 import test from 'ava';
-import { sleep } from '../../src/base/time/clock.js';
-import { openQueue } from '../../src/features/queue/index.js';
-import { all } from '../api/suite/stage.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import { refusal } from './simulated/keys.js';
+import { sleep } from '../../src/base/time/clock.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { all } from '../api/suite/stage.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import { refusal } from './simulated/keys.ts';
 
 const lateMs = 20_000;
 const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `k/${at}`);

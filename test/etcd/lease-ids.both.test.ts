@@ -3,10 +3,10 @@
  * ids, and etcd grants an id again once its lease is gone, so a stray revoke could delete the keys
  * of another store. Also tests that one deadline never runs out of ids.
  */
-import { sleep } from '../../src/base/time/clock.js';
-import { codeOf } from '../api/suite/stage.js';
-import { sized, test, times } from '../support/soak.js';
-import { DrivenEtcd } from './simulated/driven.js';
+import { sleep } from '../../src/base/time/clock.ts';
+import { codeOf } from '../api/suite/stage.ts';
+import { sized, test, times } from '../support/soak.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 const hourMs = 3_600_000;
 

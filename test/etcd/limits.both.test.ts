@@ -3,10 +3,10 @@
  * operations, and all writes during a corruption alarm. Also tests reads of an empty range. The
  * `exactlyOnce`, `once` and `lock` options each use one of the 128 operations.
  */
-import { outside } from '../../src/api/call-context.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { all, codeOf } from '../api/suite/stage.js';
-import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
+import { outside } from '../../src/api/call-context.ts';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { all, codeOf } from '../api/suite/stage.ts';
+import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };

@@ -4,12 +4,12 @@
  * the application's keys.
  */
 import type { ExecutionContext } from 'ava';
-import type { Lock } from '../../src/api/store.js';
-import type { EtcdOptions } from '../../src/etcd/options.js';
-import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { all, inShort, until } from '../api/suite/stage.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.js';
-import { type Exchange, Relay } from './relay.js';
+import type { Lock } from '../../src/api/store.ts';
+import type { EtcdOptions } from '../../src/etcd/options.ts';
+import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.ts';
+import { all, inShort, until } from '../api/suite/stage.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.ts';
+import { type Exchange, Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };

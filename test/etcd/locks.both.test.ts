@@ -7,11 +7,11 @@
  */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
-import type { Lease } from '../../src/api/store.js';
-import type { EtcdOptions } from '../../src/etcd/options.js';
-import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { all, codeOf } from '../api/suite/stage.js';
-import { times } from '../support/soak.js';
+import type { Lease } from '../../src/api/store.ts';
+import type { EtcdOptions } from '../../src/etcd/options.ts';
+import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.ts';
+import { all, codeOf } from '../api/suite/stage.ts';
+import { times } from '../support/soak.ts';
 import {
   ask,
   etcdOfFile,
@@ -21,8 +21,8 @@ import {
   urlOf,
   waitersAre,
   withEtcd,
-} from './members.js';
-import { Relay } from './relay.js';
+} from './members.ts';
+import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };

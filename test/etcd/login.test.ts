@@ -4,9 +4,9 @@
  * versions.
  */
 import type { ExecutionContext } from 'ava';
-import { openStore } from '../../src/index.js';
-import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
-import { type Exchange, Relay } from './relay.js';
+import { openStore } from '../../src/index.ts';
+import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
+import { type Exchange, Relay } from './relay.ts';
 
 const etcd = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--bcrypt-cost=4'] });
 const password = 'a secret';

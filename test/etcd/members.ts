@@ -1,12 +1,12 @@
 /** Starts a real etcd for the tests of one file, and stops it after them. */
 import test from 'ava';
-import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
-import type { EtcdStore } from '../../src/etcd/store.js';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { needing } from '../support/slow.js';
-import { soak } from '../support/soak.js';
-import { until } from '../support/until.js';
-import { isInstalled } from './installed.js';
+import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.ts';
+import type { EtcdStore } from '../../src/etcd/store.ts';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.ts';
+import { needing } from '../support/slow.ts';
+import { soak } from '../support/soak.ts';
+import { until } from '../support/until.ts';
+import { isInstalled } from './installed.ts';
 
 /** Whether etcd is installed. Tests that need it are skipped otherwise. */
 export const isEtcdInstalled: boolean = isInstalled('etcd');

@@ -1,11 +1,11 @@
 /** Tests `balsa migrate` to and from a real etcd, with store options and keys that have a TTL. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createCluster, openStore } from '../../src/index.js';
-import { balsaHere } from '../cli/in-process.js';
-import { directoryOf } from '../support/directory.js';
-import { etcdOfFile, shortLeasesEnd, urlOf, withEtcd } from './members.js';
-import { Relay } from './relay.js';
+import { createCluster, openStore } from '../../src/index.ts';
+import { balsaHere } from '../cli/in-process.ts';
+import { directoryOf } from '../support/directory.ts';
+import { etcdOfFile, shortLeasesEnd, urlOf, withEtcd } from './members.ts';
+import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile();
 

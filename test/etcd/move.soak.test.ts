@@ -3,10 +3,10 @@
  * etcd. It reads the keys, and then renames them in one request, which is limited in size and to
  * 128 operations. test/api/suite/move.ts tests the guarantees of `move()` itself.
  */
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf } from '../api/suite/stage.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
-import { Relay } from './relay.js';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { codeOf } from '../api/suite/stage.ts';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
+import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 

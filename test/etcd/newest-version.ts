@@ -2,9 +2,9 @@
  * Provides a proxy that makes any etcd respond like version 3.7, which few machines have installed.
  */
 import test from 'ava';
-import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
-import { decode, encode } from '../../src/etcd/protobuf/wire.js';
-import { type Exchange, Relay } from './relay.js';
+import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.ts';
+import { decode, encode } from '../../src/etcd/protobuf/wire.ts';
+import { type Exchange, Relay } from './relay.ts';
 
 /**
  * Removes the leases from responses to `keys_only` reads. etcd 3.7 still includes them when it

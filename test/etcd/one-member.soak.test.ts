@@ -4,11 +4,11 @@
  * same tests on three members, without a proxy.
  */
 
-import { systemClock } from '../../src/base/time/clock.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { testStore } from '../api/suite.js';
-import { etcdOfFile, quickEtcd, withEtcd } from './members.js';
-import { newestOfFile } from './newest-version.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { testStore } from '../api/suite.ts';
+import { etcdOfFile, quickEtcd, withEtcd } from './members.ts';
+import { newestOfFile } from './newest-version.ts';
 
 const newest = newestOfFile(etcdOfFile(quickEtcd));
 

@@ -8,11 +8,11 @@
  */
 
 import type { ExecutionContext } from 'ava';
-import { RaftError } from '../../src/base/errors.js';
-import { type EtcdOptions, openStore } from '../../src/index.js';
-import { refusingAddress } from '../support/refusing-address.js';
-import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
-import { type Exchange, Relay } from './relay.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { type EtcdOptions, openStore } from '../../src/index.ts';
+import { refusingAddress } from '../support/refusing-address.ts';
+import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
+import { type Exchange, Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const write = /^(?:Put|Txn|DeleteRange)$/;

@@ -3,13 +3,13 @@
  * fetches them.
  */
 import test from 'ava';
-import { RaftError } from '../../src/base/errors.js';
-import { etcdLimits } from '../../src/etcd/limits.js';
-import { keysOnlyPages } from '../../src/etcd/locks/lock-keys.js';
-import { readPageThatFits } from '../../src/etcd/reads/page-size-limit.js';
-import { all } from '../api/suite/stage.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import { refusal } from './simulated/keys.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { etcdLimits } from '../../src/etcd/limits.ts';
+import { keysOnlyPages } from '../../src/etcd/locks/lock-keys.ts';
+import { readPageThatFits } from '../../src/etcd/reads/page-size-limit.ts';
+import { all } from '../api/suite/stage.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import { refusal } from './simulated/keys.ts';
 
 test('the page size of a long scan stops growing after a response is too large', async (t) => {
   const limits: number[] = [];

@@ -1,6 +1,6 @@
 /** Runs the etcd engine's write plans on the fake cluster that the client tests use. */
-import { etcdLimits } from '../../src/etcd/limits.js';
-import { WritePlanner } from '../../src/etcd/plans/planner.js';
+import { etcdLimits } from '../../src/etcd/limits.ts';
+import { WritePlanner } from '../../src/etcd/plans/planner.ts';
 
 /** Makes `client` plan each write as on etcd, whenever `isPlanned` returns true. */
 export function planWrites(client, isPlanned: () => boolean = () => true): void {

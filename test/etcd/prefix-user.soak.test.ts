@@ -5,17 +5,17 @@
  * store must pass (test/api/suite/) as that user.
  */
 import test from 'ava';
-import { systemClock } from '../../src/base/time/clock.js';
-import { healthOfEtcd } from '../../src/etcd/health.js';
-import { methods } from '../../src/etcd/protobuf/messages.js';
-import { decode } from '../../src/etcd/protobuf/wire.js';
-import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf } from '../api/suite/stage.js';
-import { testStore } from '../api/suite.js';
-import { until } from '../support/until.js';
-import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
-import { type Exchange, Relay } from './relay.js';
-import { spansOutside } from './spans-outside.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { healthOfEtcd } from '../../src/etcd/health.ts';
+import { methods } from '../../src/etcd/protobuf/messages.ts';
+import { decode } from '../../src/etcd/protobuf/wire.ts';
+import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.ts';
+import { codeOf } from '../api/suite/stage.ts';
+import { testStore } from '../api/suite.ts';
+import { until } from '../support/until.ts';
+import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
+import { type Exchange, Relay } from './relay.ts';
+import { spansOutside } from './spans-outside.ts';
 
 const etcd = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--bcrypt-cost=4'] });
 const [prefix, password] = ['app/', 'a secret'];

@@ -4,8 +4,8 @@
  * releases and watches.
  */
 import test from 'ava';
-import { all, codeOf } from '../api/suite/stage.js';
-import { DrivenEtcd } from './simulated/driven.js';
+import { all, codeOf } from '../api/suite/stage.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 test.serial(
   'after a scan of very large values, the page size grows again, so 100 small values take only two requests',

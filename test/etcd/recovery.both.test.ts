@@ -3,13 +3,13 @@
  * timeout and after an overload. `recovery.soak.test.ts` repeats the outages on a real etcd.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RaftError } from '../../src/base/errors.js';
-import { etcdLimits } from '../../src/etcd/limits.js';
-import { simulate } from '../../src/lab/test/index.js';
-import { OpenLoop, type Workload, workloads } from '../support/open-loop.js';
-import { soak, test } from '../support/soak.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import { type EtcdPlan, type EtcdStage, etcdStage } from './simulated/stage.js';
+import { RaftError } from '../../src/base/errors.ts';
+import { etcdLimits } from '../../src/etcd/limits.ts';
+import { simulate } from '../../src/lab/test/index.ts';
+import { OpenLoop, type Workload, workloads } from '../support/open-loop.ts';
+import { soak, test } from '../support/soak.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import { type EtcdPlan, type EtcdStage, etcdStage } from './simulated/stage.ts';
 
 /** An election of the simulated etcd takes up to 2 s. */
 const recoveryMs = 4_000;

@@ -3,11 +3,11 @@
  * All workloads run at the same time, on stores with each of the three retry settings.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { OpenLoop, workloads } from '../support/open-loop.js';
-import { until } from '../support/until.js';
-import { etcdOfFile, quickEtcd, withEtcd } from './members.js';
-import { Balancer } from './relay.js';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { OpenLoop, workloads } from '../support/open-loop.ts';
+import { until } from '../support/until.ts';
+import { etcdOfFile, quickEtcd, withEtcd } from './members.ts';
+import { Balancer } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const settings = [{}, { retry: true }, { exactlyOnce: false }];

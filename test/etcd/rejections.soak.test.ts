@@ -2,9 +2,9 @@
  * Tests the calls that a real etcd rejects: values that are too large, unsupported options,
  * unauthorized users, and all calls while there is no majority.
  */
-import type { RaftError } from '../../src/base/errors.js';
-import { openStore } from '../../src/index.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
+import type { RaftError } from '../../src/base/errors.ts';
+import { openStore } from '../../src/index.ts';
+import { etcdOfFile, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile();
 

@@ -1,6 +1,6 @@
 /** Tests that an etcd store limits the number of requests in flight, and queues the others. */
 import test from 'ava';
-import { DrivenEtcd } from './simulated/driven.js';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 /** Opens a store that allows two requests in flight. Each write takes `putMs`. */
 async function open(putMs: number) {

@@ -1,8 +1,8 @@
 /** Tests the `retry` option and the order of writes on a real etcd. */
-import { openStore } from '../../src/open-store.js';
-import { until } from '../support/until.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
-import { Relay } from './relay.js';
+import { openStore } from '../../src/open-store.ts';
+import { until } from '../support/until.ts';
+import { etcdOfFile, urlOf, withEtcd } from './members.ts';
+import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile();
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);

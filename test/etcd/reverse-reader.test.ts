@@ -4,11 +4,11 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { systemClock } from '../../src/base/time/clock.js';
-import type { Connection } from '../../src/etcd/connection/connection.js';
-import type { EtcdSpan } from '../../src/etcd/key-space.js';
-import { etcdLimits } from '../../src/etcd/limits.js';
-import { ReverseReader } from '../../src/etcd/reads/reverse-reader.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import type { Connection } from '../../src/etcd/connection/connection.ts';
+import type { EtcdSpan } from '../../src/etcd/key-space.ts';
+import { etcdLimits } from '../../src/etcd/limits.ts';
+import { ReverseReader } from '../../src/etcd/reads/reverse-reader.ts';
 
 const call = { timeoutMs: 1_000, signal: undefined, node: undefined };
 type Request = EtcdSpan & { readonly limit: number; readonly sortOrder?: number };

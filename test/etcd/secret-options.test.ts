@@ -5,10 +5,10 @@
 import { createServer } from 'node:net';
 import { inspect } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
-import type { RaftError } from '../../src/base/errors.js';
-import { type EtcdOptions, resolveEtcdOptions } from '../../src/etcd/options.js';
-import { openStore } from '../../src/index.js';
-import { listen } from './relay.js';
+import type { RaftError } from '../../src/base/errors.ts';
+import { type EtcdOptions, resolveEtcdOptions } from '../../src/etcd/options.ts';
+import { openStore } from '../../src/index.ts';
+import { listen } from './relay.ts';
 
 /** Digits, so that the same secret can be passed as a number. */
 const secret = '918273645546';

@@ -3,10 +3,10 @@
  * reproduces the same run.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { simulate } from '../../src/lab/test/index.js';
-import { soak } from '../support/soak.js';
-import { type FaultName, faults } from './simulated/faults.js';
-import { etcdStage } from './simulated/stage.js';
+import { simulate } from '../../src/lab/test/index.ts';
+import { soak } from '../support/soak.ts';
+import { type FaultName, faults } from './simulated/faults.ts';
+import { etcdStage } from './simulated/stage.ts';
 
 /** Increments and watches a counter before, during and after the fault. */
 async function countThrough(seed: number, fault: FaultName) {

@@ -1,14 +1,14 @@
 /** Tests that the simulated etcd and a real one give the same responses to random requests. */
 
-import { Prng } from '../../src/base/prng.js';
-import { EtcdMember } from '../../src/etcd/connection/member.js';
-import { loadEnvironment } from '../../src/etcd/environment.js';
-import { resolveEtcdOptions } from '../../src/etcd/options.js';
-import type { MethodName } from '../../src/etcd/protobuf/messages.js';
-import { responsesOf } from '../../src/etcd/watches/watch-attempt.js';
-import { propertySeed, trials } from '../support/seeds.js';
-import { etcdOfFile, quickEtcd, withEtcd } from './members.js';
-import { DrivenEtcd } from './simulated/driven.js';
+import { Prng } from '../../src/base/prng.ts';
+import { EtcdMember } from '../../src/etcd/connection/member.ts';
+import { loadEnvironment } from '../../src/etcd/environment.ts';
+import { resolveEtcdOptions } from '../../src/etcd/options.ts';
+import type { MethodName } from '../../src/etcd/protobuf/messages.ts';
+import { responsesOf } from '../../src/etcd/watches/watch-attempt.ts';
+import { propertySeed, trials } from '../support/seeds.ts';
+import { etcdOfFile, quickEtcd, withEtcd } from './members.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
 
 const realEtcd = etcdOfFile(quickEtcd);
 const names = ['a', 'a\0', 'a/1', 'a/2', 'b', 'c', 'd', 'e'];

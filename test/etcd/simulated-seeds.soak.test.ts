@@ -4,8 +4,8 @@
  * (see test/generated/rounds.ts).
  */
 import test from 'ava';
-import { seedsOf } from '../support/seeds.js';
-import { runGenerated } from './simulated/generated.js';
+import { seedsOf } from '../support/seeds.ts';
+import { runGenerated } from './simulated/generated.ts';
 
 const seeds = {
   store: seedsOf('generated store on etcd', { quick: 1, fresh: 1, full: 240 }),

@@ -3,9 +3,9 @@
  * must pass (test/api/suite/), which also run on a real etcd.
  */
 import test from 'ava';
-import { testStore } from '../api/suite.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import { smallEtcdLimits } from './simulated/small-limits.js';
+import { testStore } from '../api/suite.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import { smallEtcdLimits } from './simulated/small-limits.ts';
 
 const tiny = Object.fromEntries(
   Object.entries(smallEtcdLimits).map(([name, values]) => [name, values.at(-1)]),

@@ -5,17 +5,17 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
-import { onceRange } from '../../src/api/once-records.js';
-import type { RevisionChanges } from '../../src/api/store.js';
-import { EtcdLease } from '../../src/etcd/leases/lease.js';
-import { LockQueue } from '../../src/etcd/locks/wait-queue.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { Watch } from '../../src/etcd/watches/watch.js';
-import { WatchStream } from '../../src/etcd/watches/watch-stream.js';
-import type { RaftError } from '../../src/index.js';
-import { all, until } from '../api/suite/stage.js';
-import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
-import { type Exchange, Relay } from './relay.js';
+import { onceRange } from '../../src/api/once-records.ts';
+import type { RevisionChanges } from '../../src/api/store.ts';
+import { EtcdLease } from '../../src/etcd/leases/lease.ts';
+import { LockQueue } from '../../src/etcd/locks/wait-queue.ts';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { Watch } from '../../src/etcd/watches/watch.ts';
+import { WatchStream } from '../../src/etcd/watches/watch-stream.ts';
+import type { RaftError } from '../../src/index.ts';
+import { all, until } from '../api/suite/stage.ts';
+import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
+import { type Exchange, Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const patient = { requestTimeoutMs: 60_000 };

@@ -1,5 +1,5 @@
 /** Finds the keys and ranges in an etcd request that lie outside a prefix. */
-import { nameOf } from '../../src/etcd/key-space.js';
+import { nameOf } from '../../src/etcd/key-space.ts';
 
 /** `prefix` ends with a slash. `message` is a decoded request of any kind, or a part of one. */
 export function spansOutside(prefix: string, message: unknown): string[] {

@@ -1,10 +1,10 @@
 /** Tests `balsa status` against a real etcd. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { balsaHere } from '../cli/in-process.js';
-import { codesOf, patient, statusOf } from '../cli/running/running.js';
-import { directoryOf } from '../support/directory.js';
-import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { balsaHere } from '../cli/in-process.ts';
+import { codesOf, patient, statusOf } from '../cli/running/running.ts';
+import { directoryOf } from '../support/directory.ts';
+import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
 
 const three = etcdOfFile();
 const one = etcdOfFile(quickEtcd);

@@ -4,10 +4,10 @@
  * without `exactlyOnce`.
  */
 
-import { systemClock } from '../../src/base/time/clock.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { testStore } from '../api/suite.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { testStore } from '../api/suite.ts';
+import { etcdOfFile, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile();
 const supports = { peek: false, namedWrites: false, ttlMsMin: 2_000, clock: systemClock };

@@ -7,9 +7,9 @@ import { createServer } from 'node:net';
 import { runInNewContext } from 'node:vm';
 import { Metadata, status } from '@grpc/grpc-js';
 import test from 'ava';
-import { classifyFailure } from '../../src/etcd/failure.js';
-import { ThreadChannel } from '../../src/etcd/transport/thread-channel.js';
-import { hangMs } from '../support/hang.js';
+import { classifyFailure } from '../../src/etcd/failure.ts';
+import { ThreadChannel } from '../../src/etcd/transport/thread-channel.ts';
+import { hangMs } from '../support/hang.ts';
 
 test('closing one channel does not fail the requests of other channels on the same thread', async (t) => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume());

@@ -4,13 +4,13 @@
  * a lease for each group of keys that expire at about the same time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { loadEnvironment } from '../../src/etcd/environment.js';
-import { leaseIdOf, windowAround } from '../../src/etcd/leases/expiry-window.js';
-import { resolveEtcdOptions } from '../../src/etcd/options.js';
-import { decode, encode } from '../../src/etcd/protobuf/wire.js';
-import { EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf, inShort, until } from '../api/suite/stage.js';
-import { until as eventually } from '../support/until.js';
+import { loadEnvironment } from '../../src/etcd/environment.ts';
+import { leaseIdOf, windowAround } from '../../src/etcd/leases/expiry-window.ts';
+import { resolveEtcdOptions } from '../../src/etcd/options.ts';
+import { decode, encode } from '../../src/etcd/protobuf/wire.ts';
+import { EtcdStore, openEtcdStore } from '../../src/etcd/store.ts';
+import { codeOf, inShort, until } from '../api/suite/stage.ts';
+import { until as eventually } from '../support/until.ts';
 import {
   ask,
   etcdOfFile,
@@ -20,8 +20,8 @@ import {
   soakWithEtcd,
   urlOf,
   withEtcd,
-} from './members.js';
-import { type Exchange, Relay } from './relay.js';
+} from './members.ts';
+import { type Exchange, Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };

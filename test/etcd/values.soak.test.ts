@@ -2,8 +2,8 @@
  * Tests values on a real etcd that an earlier release or another application has written, and `cas`
  * with large values.
  */
-import { openStore } from '../../src/index.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { openStore } from '../../src/index.ts';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const patient = { requestTimeoutMs: 60_000 };

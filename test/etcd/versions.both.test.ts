@@ -3,12 +3,12 @@
  * store recognizes the keys of a lock's holder and waiters by their leases, but etcd 3.7 omits
  * leases from reads that ask only for keys.
  */
-import { decode, encode } from '../../src/etcd/protobuf/wire.js';
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { all, codeOf } from '../api/suite/stage.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.js';
-import { answerAsNewest, withVersion } from './newest-version.js';
-import { Relay } from './relay.js';
+import { decode, encode } from '../../src/etcd/protobuf/wire.ts';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { all, codeOf } from '../api/suite/stage.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.ts';
+import { answerAsNewest, withVersion } from './newest-version.ts';
+import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 

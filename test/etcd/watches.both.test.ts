@@ -5,16 +5,16 @@
 
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
-import type { RevisionChanges, Store } from '../../src/api/store.js';
-import { systemClock } from '../../src/base/time/clock.js';
-import { loadEnvironment } from '../../src/etcd/environment.js';
-import { resolveEtcdOptions } from '../../src/etcd/options.js';
-import { EtcdStore } from '../../src/etcd/store.js';
-import { openStore } from '../../src/index.js';
-import { inShort } from '../api/suite/stage.js';
-import { refusingAddress } from '../support/refusing-address.js';
-import { ask, base64, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
-import { Balancer, Relay } from './relay.js';
+import type { RevisionChanges, Store } from '../../src/api/store.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
+import { loadEnvironment } from '../../src/etcd/environment.ts';
+import { resolveEtcdOptions } from '../../src/etcd/options.ts';
+import { EtcdStore } from '../../src/etcd/store.ts';
+import { openStore } from '../../src/index.ts';
+import { inShort } from '../api/suite/stage.ts';
+import { refusingAddress } from '../support/refusing-address.ts';
+import { ask, base64, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.ts';
+import { Balancer, Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const otherEtcd = etcdOfFile(quickEtcd);

@@ -5,11 +5,11 @@
  * For example, an etcd leader that hangs and then resumes can briefly act on its outdated state: it
  * may revoke leases that were renewed in the meantime, or return old values.
  */
-import type { Lock } from '../../src/api/store.js';
-import { codeOf, inShort } from '../api/suite/stage.js';
-import { soak, test } from '../support/soak.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import type { Weaknesses } from './simulated/etcd.js';
+import type { Lock } from '../../src/api/store.ts';
+import { codeOf, inShort } from '../api/suite/stage.ts';
+import { soak, test } from '../support/soak.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import type { Weaknesses } from './simulated/etcd.ts';
 
 /** Two clients, each with a store. */
 async function twoStores(weak: Partial<Weaknesses> = {}, seed = 1) {

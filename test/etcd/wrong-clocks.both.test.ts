@@ -2,14 +2,14 @@
  * Tests, on the simulated etcd, that a client whose clock is ahead can't delete or replace a live
  * key, that a writer whose clock is behind doesn't shorten its TTLs, and that clients with correct clocks can still write to expired keys.
  */
-import { Prng } from '../../src/base/prng.js';
-import { sleep } from '../../src/base/time/clock.js';
-import { callsOnExpiredKey, setKeysAround } from '../api/suite/expired-keys.js';
-import { all, codeOf } from '../api/suite/stage.js';
-import { seedsOf } from '../support/seeds.js';
-import { sized, test } from '../support/soak.js';
-import { DrivenEtcd } from './simulated/driven.js';
-import { drawWeaknesses, faults } from './simulated/faults.js';
+import { Prng } from '../../src/base/prng.ts';
+import { sleep } from '../../src/base/time/clock.ts';
+import { callsOnExpiredKey, setKeysAround } from '../api/suite/expired-keys.ts';
+import { all, codeOf } from '../api/suite/stage.ts';
+import { seedsOf } from '../support/seeds.ts';
+import { sized, test } from '../support/soak.ts';
+import { DrivenEtcd } from './simulated/driven.ts';
+import { drawWeaknesses, faults } from './simulated/faults.ts';
 
 const dayMs = 86_400_000;
 const minute = { ttlMs: 60_000 };

@@ -12,16 +12,16 @@ import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import type { ExecutionContext } from 'ava';
-import type { RaftError } from '../../src/base/errors.js';
-import { Cluster } from '../../src/cluster/cluster.js';
-import { clusterMethods } from '../../src/etcd/cluster-methods.js';
-import { methods } from '../../src/etcd/protobuf/messages.js';
-import { encode } from '../../src/etcd/protobuf/wire.js';
-import { EtcdStore } from '../../src/etcd/store.js';
-import { type EtcdOptions, openStore } from '../../src/index.js';
-import { directoryOf } from '../support/directory.js';
-import { refusingAddress } from '../support/refusing-address.js';
-import { soak, test } from '../support/soak.js';
+import type { RaftError } from '../../src/base/errors.ts';
+import { Cluster } from '../../src/cluster/cluster.ts';
+import { clusterMethods } from '../../src/etcd/cluster-methods.ts';
+import { methods } from '../../src/etcd/protobuf/messages.ts';
+import { encode } from '../../src/etcd/protobuf/wire.ts';
+import { EtcdStore } from '../../src/etcd/store.ts';
+import { type EtcdOptions, openStore } from '../../src/index.ts';
+import { directoryOf } from '../support/directory.ts';
+import { refusingAddress } from '../support/refusing-address.ts';
+import { soak, test } from '../support/soak.ts';
 
 /** A short timeout for servers that never respond. The other cases fail immediately. */
 const soon = { requestTimeoutMs: 2_000 };

@@ -4,18 +4,18 @@
  */
 
 import test from 'ava';
-import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.js';
-import { SessionStore } from '../../src/features/adapters/express-session.js';
-import { KeyvStore } from '../../src/features/adapters/keyv.js';
-import { BalsaLevel } from '../../src/features/adapters/level/index.js';
-import balsaDriver from '../../src/features/adapters/unstorage/index.js';
-import { openCache } from '../../src/features/cache/index.js';
-import { openQueue } from '../../src/features/queue/index.js';
-import { createCluster } from '../../src/index.js';
-import { simulate } from '../../src/lab/test/simulate.js';
-import { reservedPrefixes } from '../../src/protocol/reserved-keys.js';
-import { scannedKeyCount } from '../../src/state-machine/queries/range-read.js';
-import { countAll } from '../support/whole-store.js';
+import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.ts';
+import { SessionStore } from '../../src/features/adapters/express-session.ts';
+import { KeyvStore } from '../../src/features/adapters/keyv.ts';
+import { BalsaLevel } from '../../src/features/adapters/level/index.ts';
+import balsaDriver from '../../src/features/adapters/unstorage/index.ts';
+import { openCache } from '../../src/features/cache/index.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { createCluster } from '../../src/index.ts';
+import { simulate } from '../../src/lab/test/simulate.ts';
+import { reservedPrefixes } from '../../src/protocol/reserved-keys.ts';
+import { scannedKeyCount } from '../../src/state-machine/queries/range-read.ts';
+import { countAll } from '../support/whole-store.ts';
 
 const namespace = 'site';
 const options = { size: 1, threads: 0 };

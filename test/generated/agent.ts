@@ -2,8 +2,8 @@
  * An agent executes a generated program's calls in one client, and reports their outcomes. It
  * imports nothing from balsa, so it also works with other releases.
  */
-import type { Call } from './dice.js';
-import { messages } from './messages.js';
+import type { Call } from './dice.ts';
+import { messages } from './messages.ts';
 
 export interface Outcome {
   readonly beginMs: number;

@@ -2,14 +2,14 @@
  * Defines the interface to a generated program's clients, which run on this thread or in other
  * processes.
  */
-import { outside } from '../../src/api/call-context.js';
-import { StoreCache } from '../../src/features/cache/cache.js';
-import { cacheLimits } from '../../src/features/cache/limits.js';
-import * as queues from '../../src/features/queue/index.js';
-import { clientOf, type Event, type Outcome, perform } from './agent.js';
-import type { Call } from './dice.js';
-import { methods } from './methods.js';
-import type { Stage } from './stage.js';
+import { outside } from '../../src/api/call-context.ts';
+import { StoreCache } from '../../src/features/cache/cache.ts';
+import { cacheLimits } from '../../src/features/cache/limits.ts';
+import * as queues from '../../src/features/queue/index.ts';
+import { clientOf, type Event, type Outcome, perform } from './agent.ts';
+import type { Call } from './dice.ts';
+import { methods } from './methods.ts';
+import type { Stage } from './stage.ts';
 
 /** The name of the client that only observes the store. No fault targets it. */
 export const observer = 'observer';

@@ -5,11 +5,11 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
-import { cacheCalls } from './cache/calls.js';
-import { Dice, pathsOf, type Table } from './dice.js';
-import { machineCalls } from './machine/calls.js';
-import { openCalls, queueCalls } from './queue/calls.js';
-import { atomicSteps, storeCalls, transactionSteps } from './store/calls.js';
+import { cacheCalls } from './cache/calls.ts';
+import { Dice, pathsOf, type Table } from './dice.ts';
+import { machineCalls } from './machine/calls.ts';
+import { openCalls, queueCalls } from './queue/calls.ts';
+import { atomicSteps, storeCalls, transactionSteps } from './store/calls.ts';
 
 const urlOf = (path: string) => new URL(`../../../${path}`, import.meta.url);
 const read = (path: string) => readFileSync(urlOf(path), 'utf8');

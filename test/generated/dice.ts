@@ -2,7 +2,7 @@
  * Makes the random choices of a generated program. Each seed favors some methods and options and
  * omits others, so that rare ones are used together (swarm testing).
  */
-import { Prng } from '../../src/base/prng.js';
+import { Prng } from '../../src/base/prng.ts';
 
 /** A call as plain data, so that it can be printed, and sent to a process of another release. */
 export interface Call {

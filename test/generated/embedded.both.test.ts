@@ -2,11 +2,11 @@
  * Tests the embedded store, in virtual time, with generated programs: random calls and faults whose
  * results are checked against a reference model. `rounds.ts` explains how they work.
  */
-import { seedsOf } from '../support/seeds.js';
-import { sized, times } from '../support/soak.js';
-import { runEmbedded } from './embedded.js';
-import { seen } from './machine/fixtures/journal-machine.js';
-import { raftPrograms } from './programs.js';
+import { seedsOf } from '../support/seeds.ts';
+import { sized, times } from '../support/soak.ts';
+import { runEmbedded } from './embedded.ts';
+import { seen } from './machine/fixtures/journal-machine.ts';
+import { raftPrograms } from './programs.ts';
 
 const seeds = {
   store: seedsOf('generated store', { quick: 1, fresh: 2, full: 600 }),

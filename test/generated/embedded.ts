@@ -1,11 +1,11 @@
 /** Runs one seed of a generated program on an embedded store. The mutation tests also use it. */
-import { Prng } from '../../src/base/prng.js';
-import { simulateEach } from '../lab/test/many-seeds.js';
-import { openSmallQueue } from '../support/small-limits.js';
-import type { History } from './history.js';
-import { urlsOf } from './machine/methods.js';
-import { type Plan, runProgram, storeSetupOf } from './rounds.js';
-import { changingStage, embeddedStage } from './stage.js';
+import { Prng } from '../../src/base/prng.ts';
+import { simulateEach } from '../lab/test/many-seeds.ts';
+import { openSmallQueue } from '../support/small-limits.ts';
+import type { History } from './history.ts';
+import { urlsOf } from './machine/methods.ts';
+import { type Plan, runProgram, storeSetupOf } from './rounds.ts';
+import { changingStage, embeddedStage } from './stage.ts';
 
 /** Runs a seed. Every second seed uses tiny internal limits, and every third uses `retry`. */
 export async function runEmbedded(plan: Plan): Promise<History> {

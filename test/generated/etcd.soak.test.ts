@@ -2,11 +2,11 @@
  * Tests a real etcd with generated programs: random calls whose results are checked against a
  * reference model. This also validates the models and the simulated etcd.
  */
-import { openEtcdStore } from '../../src/etcd/store.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { seedsOf } from '../support/seeds.js';
-import { programs } from './programs.js';
-import { names, runProgram, storeSetupOf } from './rounds.js';
+import { openEtcdStore } from '../../src/etcd/store.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.ts';
+import { seedsOf } from '../support/seeds.ts';
+import { programs } from './programs.ts';
+import { names, runProgram, storeSetupOf } from './rounds.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const seeds = seedsOf('generated on a real etcd', { quick: 1, full: 20 });

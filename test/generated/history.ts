@@ -3,9 +3,9 @@
  * reports.
  */
 import { inspect } from 'node:util';
-import { type Event, nowMs, type Outcome } from './agent.js';
-import type { Call } from './dice.js';
-import type { DeadEnd, Moment, Operation } from './search.js';
+import { type Event, nowMs, type Outcome } from './agent.ts';
+import type { Call } from './dice.ts';
+import type { DeadEnd, Moment, Operation } from './search.ts';
 
 /** A call that was made. */
 export interface Made {

@@ -4,8 +4,8 @@
  * reject it. A model that accepted too much would find no bugs.
  */
 import test from 'ava';
-import { runEmbedded } from './embedded.js';
-import { programs } from './programs.js';
+import { runEmbedded } from './embedded.ts';
+import { programs } from './programs.ts';
 
 const succeeds = ({ result, isRepeat }, { options }) =>
   result?.succeeded && !isRepeat && !options?.once;

@@ -3,12 +3,12 @@
  * outages and from overload. The tests run on an embedded store in virtual time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { simulate } from '../../src/lab/test/index.js';
-import { hangMs } from '../support/hang.js';
-import { OpenLoop, type WorkloadName, workloads } from '../support/open-loop.js';
-import { seedsOf } from '../support/seeds.js';
-import { sized, soak, test } from '../support/soak.js';
-import { drawPlan, type OpenLoopPlan, runOpenLoop } from './open-loop.js';
+import { simulate } from '../../src/lab/test/index.ts';
+import { hangMs } from '../support/hang.ts';
+import { OpenLoop, type WorkloadName, workloads } from '../support/open-loop.ts';
+import { seedsOf } from '../support/seeds.ts';
+import { sized, soak, test } from '../support/soak.ts';
+import { drawPlan, type OpenLoopPlan, runOpenLoop } from './open-loop.ts';
 
 const writes = { workload: 'writes of many keys', gapMs: 12, requestTimeoutMs: 400 } as const;
 const examples: Record<string, OpenLoopPlan> = {

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Store } from '../../src/api/store.js';
-import { Prng } from '../../src/base/prng.js';
-import { type Sim, simulate } from '../../src/lab/test/index.js';
-import { OpenLoop, type TimedCall, type WorkloadName, workloads } from '../support/open-loop.js';
+import type { Store } from '../../src/api/store.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { type Sim, simulate } from '../../src/lab/test/index.ts';
+import { OpenLoop, type TimedCall, type WorkloadName, workloads } from '../support/open-loop.ts';
 
 /** Five of the longest election timeouts. Calls that start later than this must succeed. */
 const recoveryMs = 1_500;

@@ -4,9 +4,9 @@
  * CI jobs run the same calls with two different releases.
  */
 import test from 'ava';
-import { seedsOf } from '../support/seeds.js';
-import { raftPrograms } from './programs.js';
-import { runMixed, thisCheckout } from './releases/mixed.js';
+import { seedsOf } from '../support/seeds.ts';
+import { raftPrograms } from './programs.ts';
+import { runMixed, thisCheckout } from './releases/mixed.ts';
 
 const seeds = seedsOf('generated processes', { quick: 1, full: 10 });
 const checkouts = { older: thisCheckout, newer: thisCheckout, firstHost: 'newer' } as const;

@@ -1,10 +1,10 @@
 /** Lists the generated programs by feature. */
 
-import { cacheProgram } from './cache/program.js';
-import { machineProgram } from './machine/program.js';
-import { queueProgram } from './queue/program.js';
-import type { Plan } from './rounds.js';
-import { storeProgram } from './store/program.js';
+import { cacheProgram } from './cache/program.ts';
+import { machineProgram } from './machine/program.ts';
+import { queueProgram } from './queue/program.ts';
+import type { Plan } from './rounds.ts';
+import { storeProgram } from './store/program.ts';
 
 export const programs: Record<string, Plan['program']> = {
   store: storeProgram,

@@ -7,13 +7,13 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Prng } from '../../src/base/prng.js';
-import { nowMs, type Outcome } from './agent.js';
-import { type Clients, clientsOn, type Listeners, observer } from './clients.js';
-import { type Call, Dice } from './dice.js';
-import { History, lineOf, type Made, type Round } from './history.js';
-import { messages } from './messages.js';
-import type { Stage } from './stage.js';
+import { Prng } from '../../src/base/prng.ts';
+import { nowMs, type Outcome } from './agent.ts';
+import { type Clients, clientsOn, type Listeners, observer } from './clients.ts';
+import { type Call, Dice } from './dice.ts';
+import { History, lineOf, type Made, type Round } from './history.ts';
+import { messages } from './messages.ts';
+import type { Stage } from './stage.ts';
 
 /** The feature-specific part of a generated program. */
 export interface Program extends Listeners {

@@ -4,7 +4,7 @@
  * single value that can be read and written, and that may expire after 100 ms.
  */
 import test from 'ava';
-import { deadEndOf, type Model } from './search.js';
+import { deadEndOf, type Model } from './search.ts';
 
 /** A register that may forget its value from 100 ms on. */
 const register: Model<number> = {

@@ -3,9 +3,9 @@
  * and faults.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Store } from '../../src/api/store.js';
-import { Prng } from '../../src/base/prng.js';
-import type { Sim } from '../../src/lab/test/index.js';
+import type { Store } from '../../src/api/store.ts';
+import { Prng } from '../../src/base/prng.ts';
+import type { Sim } from '../../src/lab/test/index.ts';
 
 /** An engine whose clients live in this thread. */
 export interface Stage {

@@ -3,7 +3,7 @@
  * on Linux.
  */
 import test from 'ava';
-import { runProgram } from './program.js';
+import { runProgram } from './program.ts';
 
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 

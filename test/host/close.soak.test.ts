@@ -3,7 +3,7 @@
  * and watches.
  */
 import test from 'ava';
-import { runProgram } from './program.js';
+import { runProgram } from './program.ts';
 
 for (const threads of [0, 1, 3]) {
   test.serial(

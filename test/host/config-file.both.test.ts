@@ -5,11 +5,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { configFileFlags } from '../../src/actor/supervisor/config-file.js';
-import { Preloads } from '../../src/actor/supervisor/preloads.js';
-import { emptyProject } from '../package/project.js';
-import { soak, test } from '../support/soak.js';
-import { runProgram } from './program.js';
+import { configFileFlags } from '../../src/actor/supervisor/config-file.ts';
+import { Preloads } from '../../src/actor/supervisor/preloads.ts';
+import { emptyProject } from '../package/project.ts';
+import { soak, test } from '../support/soak.ts';
+import { runProgram } from './program.ts';
 
 const machineOf = (answer: string): string => `export const createStateMachine = () => ({
   apply: () => ${answer}, query: () => 0, snapshot: () => new Uint8Array(1), restore() {} });`;

@@ -3,11 +3,11 @@
  * systems such as NFS, where a stale lock can't be detected. balsa removes the file in a listener
  * for the process's 'exit' event.
  */
-import { createCluster } from '../../src/index.js';
-import { filesIn } from '../package/project.js';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { runProgram } from './program.js';
+import { createCluster } from '../../src/index.ts';
+import { filesIn } from '../package/project.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { runProgram } from './program.ts';
 
 for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits beside its thread']) {
   const register = way === 'calls process.exit' ? test.serial : soak;

@@ -5,12 +5,12 @@
  * test's thread.
  */
 
-import { FakeTime } from '../../src/base/time/fake-time.js';
-import { createCluster } from '../../src/index.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { runProgram } from './program.js';
+import { FakeTime } from '../../src/base/time/fake-time.ts';
+import { createCluster } from '../../src/index.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { runProgram } from './program.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 

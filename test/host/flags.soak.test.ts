@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../support/directory.js';
-import { runProgram } from './program.js';
+import { directoryOf } from '../support/directory.ts';
+import { runProgram } from './program.ts';
 
 const isStable = process.allowedNodeEnvironmentFlags.has('--permission');
 const permission = [isStable ? '--permission' : '--experimental-permission', '--allow-fs-read=*'];

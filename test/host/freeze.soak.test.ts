@@ -10,9 +10,9 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { freezes, sleep, systemClock } from '../../src/base/time/clock.js';
-import { Freezes } from '../../src/base/time/freezes.js';
-import { fixture } from './program.js';
+import { freezes, sleep, systemClock } from '../../src/base/time/clock.ts';
+import { Freezes } from '../../src/base/time/freezes.ts';
+import { fixture } from './program.ts';
 
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 

@@ -9,10 +9,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { Preloads } from '../../src/actor/supervisor/preloads.js';
-import { emptyProject } from '../package/project.js';
-import { soak, test } from '../support/soak.js';
-import { type Launch, runProgram } from './program.js';
+import { Preloads } from '../../src/actor/supervisor/preloads.ts';
+import { emptyProject } from '../package/project.ts';
+import { soak, test } from '../support/soak.ts';
+import { type Launch, runProgram } from './program.ts';
 
 const machineOf = (answer: string): string => `export const createStateMachine = () => ({
   apply: () => ${answer}, query: () => 0, snapshot: () => new Uint8Array(1), restore() {} });`;

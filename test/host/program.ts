@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { hangMs } from '../support/hang.js';
+import { hangMs } from '../support/hang.ts';
 
 export interface Launch {
   /** Options of Node.js. */

@@ -4,8 +4,8 @@
  * uses the real libraries.
  */
 import test from 'ava';
-import { connect, createCluster } from '../../src/index.js';
-import { runProgram } from './program.js';
+import { connect, createCluster } from '../../src/index.ts';
+import { runProgram } from './program.ts';
 
 test('transactions and queues give the same results with a replaced global Promise @slow', async (t) => {
   t.deepEqual(JSON.parse(await runProgram('other-promise', [])), {

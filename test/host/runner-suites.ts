@@ -1,5 +1,5 @@
 /** Generates the same suite of `balsa/test` tests for each test runner. */
-import type { ProjectFiles } from '../package/project.js';
+import type { ProjectFiles } from '../package/project.ts';
 
 /** The code that differs between runners. */
 export interface Runner {

@@ -11,9 +11,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import test from 'ava';
-import { type SimulationError, simulate } from '../../src/lab/test/index.js';
-import { exampleFiles } from '../docs/markdown.js';
-import { addPackages, installed, link, run } from '../package/project.js';
+import { type SimulationError, simulate } from '../../src/lab/test/index.ts';
+import { exampleFiles } from '../docs/markdown.ts';
+import { addPackages, installed, link, run } from '../package/project.ts';
 import {
   failingName,
   mistake,
@@ -22,7 +22,7 @@ import {
   suiteOf,
   sumMachine,
   variantNames,
-} from './runner-suites.js';
+} from './runner-suites.ts';
 
 const tests = (tool: string, advancing: string): string => `
 for (const threads of [0, 3]) {

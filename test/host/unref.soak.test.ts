@@ -1,9 +1,9 @@
 /** Tests that after `unref()`, a store keeps its process alive only while a call is in flight. */
 
-import { machineOf } from '../sharing/peer/puppet.js';
-import { directoryOf } from '../support/directory.js';
-import { soak } from '../support/soak.js';
-import { runProgram } from './program.js';
+import { machineOf } from '../sharing/peer/puppet.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak } from '../support/soak.ts';
+import { runProgram } from './program.ts';
 
 const run = (options: object, ...words: string[]) =>
   runProgram('unref', [JSON.stringify(options), ...words]);

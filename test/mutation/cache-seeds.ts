@@ -2,9 +2,9 @@
  * Provides `runSeeds` for cache mutants: it runs generated cache programs and names the violated
  * invariant. This file runs inside the mutated copy of the source (see copy.ts).
  */
-import { cacheProgram } from '../generated/cache/program.js';
-import { runEmbedded } from '../generated/embedded.js';
-import { generatedSeeds } from './generated-seeds.js';
+import { cacheProgram } from '../generated/cache/program.ts';
+import { runEmbedded } from '../generated/embedded.ts';
+import { generatedSeeds } from './generated-seeds.ts';
 
 export const runSeeds = generatedSeeds(
   (seed) => runEmbedded({ seed, rounds: 20, program: cacheProgram }),

@@ -4,7 +4,7 @@
  */
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { posix } from 'node:path';
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 /** This file is dist/test/mutation/copy.js. */
 const sources = new URL('../../src/', import.meta.url);

@@ -2,10 +2,10 @@
  * Provides `runSeeds` for etcd mutants: it runs generated programs against the simulated etcd and
  * names the violated invariant. This file runs inside the mutated copy of the source (see copy.ts).
  */
-import type { SeedsTask } from '../../src/lab/sim/simulation.js';
-import { DrivenEtcd } from '../etcd/simulated/driven.js';
-import { runGenerated } from '../etcd/simulated/generated.js';
-import { generatedSeeds } from './generated-seeds.js';
+import type { SeedsTask } from '../../src/lab/sim/simulation.ts';
+import { DrivenEtcd } from '../etcd/simulated/driven.ts';
+import { runGenerated } from '../etcd/simulated/generated.ts';
+import { generatedSeeds } from './generated-seeds.ts';
 
 const runGeneratedSeeds = generatedSeeds(
   (seed) => runGenerated('store', seed, 20),

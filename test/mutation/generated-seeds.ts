@@ -1,6 +1,6 @@
 /** Adapts a generated test program to the `runSeeds` interface that the mutation tests call. */
-import type { SeedsTask } from '../../src/lab/sim/simulation.js';
-import type { History } from '../generated/history.js';
+import type { SeedsTask } from '../../src/lab/sim/simulation.ts';
+import type { History } from '../generated/history.ts';
 
 /**
  * Returns a `runSeeds` function that stops at the first failing seed. `invariants` maps patterns in

@@ -10,22 +10,22 @@
 
 import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
-import { readScore } from '../../src/cli/report/mutation-score.js';
-import { runScenario } from '../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../support/hang.js';
-import { trials } from '../support/seeds.js';
-import { soak, test } from '../support/soak.js';
-import { coordinator } from './bugs/coordinator.js';
-import { directories } from './bugs/directories.js';
-import { members } from './bugs/members.js';
-import { ownership } from './bugs/ownership.js';
-import { sharing } from './bugs/sharing.js';
-import { hunt, reseeded } from './hunt.js';
-import type { Mutant } from './mutant.js';
-import { mutants } from './mutants.js';
-import { base, crash } from './plan.js';
-import { checkBug, findByScenario, findBySeed, searchSeedsMax, withoutBug } from './search.js';
+import { readScore } from '../../src/cli/report/mutation-score.ts';
+import { runScenario } from '../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../src/lab/sim/swarm/swarm.ts';
+import { hangMs } from '../support/hang.ts';
+import { trials } from '../support/seeds.ts';
+import { soak, test } from '../support/soak.ts';
+import { coordinator } from './bugs/coordinator.ts';
+import { directories } from './bugs/directories.ts';
+import { members } from './bugs/members.ts';
+import { ownership } from './bugs/ownership.ts';
+import { sharing } from './bugs/sharing.ts';
+import { hunt, reseeded } from './hunt.ts';
+import type { Mutant } from './mutant.ts';
+import { mutants } from './mutants.ts';
+import { base, crash } from './plan.ts';
+import { checkBug, findByScenario, findBySeed, searchSeedsMax, withoutBug } from './search.ts';
 
 /** Bugs that one of the first few seeds detects. `npm run mutation` covers all bugs. */
 const early = [

@@ -1,11 +1,11 @@
 /** Runs random seeds or a pinned scenario against a mutant, to see whether they detect its bug. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Piscina } from 'piscina';
-import type { Scenario } from '../../src/lab/sim/scenario.js';
-import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.js';
-import { drawScenario, type SwarmKind } from '../../src/lab/sim/swarm/swarm.js';
-import { copyWith, seedsTestOf } from './copy.js';
-import type { Mutant } from './mutant.js';
+import type { Scenario } from '../../src/lab/sim/scenario.ts';
+import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.ts';
+import { drawScenario, type SwarmKind } from '../../src/lab/sim/swarm/swarm.ts';
+import { copyWith, seedsTestOf } from './copy.ts';
+import type { Mutant } from './mutant.ts';
 
 interface Hunt {
   /** The first seed that violated an invariant, or `undefined` if none did. */

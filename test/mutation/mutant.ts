@@ -3,7 +3,7 @@
  * source.
  */
 
-import type { Scenario } from '../../src/lab/sim/scenario.js';
+import type { Scenario } from '../../src/lab/sim/scenario.ts';
 
 /** A text replacement in a compiled file. `find` must occur there exactly once. */
 export interface Edit {

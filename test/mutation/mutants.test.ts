@@ -6,11 +6,11 @@
  */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { readScore } from '../../src/cli/report/mutation-score.js';
-import { editedFiles } from './copy.js';
-import { mutants, shardOf } from './mutants.js';
-import { pageFile, pageOf } from './page.js';
-import { pitfalls } from './pitfalls.js';
+import { readScore } from '../../src/cli/report/mutation-score.ts';
+import { editedFiles } from './copy.ts';
+import { mutants, shardOf } from './mutants.ts';
+import { pageFile, pageOf } from './page.ts';
+import { pitfalls } from './pitfalls.ts';
 
 test('there are at least 30 mutants, and their ids are unique', (t) => {
   t.true(mutants.length >= 30);

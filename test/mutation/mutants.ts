@@ -3,29 +3,29 @@
  * shards.
  */
 
-import { bounds } from './bugs/bounds.js';
-import { cache } from './bugs/cache.js';
-import { callContext } from './bugs/call-context.js';
-import { clients } from './bugs/clients.js';
-import { coordinator } from './bugs/coordinator.js';
-import { directories } from './bugs/directories.js';
-import { disks } from './bugs/disks.js';
-import { elections } from './bugs/elections.js';
-import { etcd } from './bugs/etcd.js';
-import { everyday } from './bugs/everyday.js';
-import { logs } from './bugs/logs.js';
-import { members } from './bugs/members.js';
-import { memory } from './bugs/memory.js';
-import { network } from './bugs/network.js';
-import { outcomes } from './bugs/outcomes.js';
-import { ownership } from './bugs/ownership.js';
-import { queue } from './bugs/queue.js';
-import { safeCalls } from './bugs/safe-calls.js';
-import { settings } from './bugs/settings.js';
-import { sharing } from './bugs/sharing.js';
-import { storage } from './bugs/storage.js';
-import { store } from './bugs/store.js';
-import type { Mutant } from './mutant.js';
+import { bounds } from './bugs/bounds.ts';
+import { cache } from './bugs/cache.ts';
+import { callContext } from './bugs/call-context.ts';
+import { clients } from './bugs/clients.ts';
+import { coordinator } from './bugs/coordinator.ts';
+import { directories } from './bugs/directories.ts';
+import { disks } from './bugs/disks.ts';
+import { elections } from './bugs/elections.ts';
+import { etcd } from './bugs/etcd.ts';
+import { everyday } from './bugs/everyday.ts';
+import { logs } from './bugs/logs.ts';
+import { members } from './bugs/members.ts';
+import { memory } from './bugs/memory.ts';
+import { network } from './bugs/network.ts';
+import { outcomes } from './bugs/outcomes.ts';
+import { ownership } from './bugs/ownership.ts';
+import { queue } from './bugs/queue.ts';
+import { safeCalls } from './bugs/safe-calls.ts';
+import { settings } from './bugs/settings.ts';
+import { sharing } from './bugs/sharing.ts';
+import { storage } from './bugs/storage.ts';
+import { store } from './bugs/store.ts';
+import type { Mutant } from './mutant.ts';
 
 export const mutants: readonly Mutant[] = [
   ...elections,

@@ -3,9 +3,9 @@
  * cluster that is correct but slow. These compare virtual time and bytes with what theory predicts.
  */
 
-import { Prng } from '../../src/base/prng.js';
-import { World } from '../../src/lab/sim/world.js';
-import { base } from './plan.js';
+import { Prng } from '../../src/base/prng.ts';
+import { World } from '../../src/lab/sim/world.ts';
+import { base } from './plan.ts';
 
 const heartbeatMs = 50;
 const mebibyte = 2 ** 20;

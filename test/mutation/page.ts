@@ -5,9 +5,9 @@ import {
   methodOf,
   type ScoredBug,
   scoreFile,
-} from '../../src/cli/report/mutation-score.js';
-import { pitfalls } from './pitfalls.js';
-import { searchSeedsMax } from './search.js';
+} from '../../src/cli/report/mutation-score.ts';
+import { pitfalls } from './pitfalls.ts';
+import { searchSeedsMax } from './search.ts';
 
 export const pageFile: URL = new URL('mutation-tests.md', scoreFile);
 

@@ -1,6 +1,6 @@
 /** Provides the building blocks for the pinned (scripted) scenarios of the mutation tests. */
-import type { PlannedFault } from '../../src/lab/faults/fault.js';
-import type { PlannedOperation, Scenario } from '../../src/lab/sim/scenario.js';
+import type { PlannedFault } from '../../src/lab/faults/fault.ts';
+import type { PlannedOperation, Scenario } from '../../src/lab/sim/scenario.ts';
 
 /** The default setup: 180 ms leader leases, a 200 ms election timeout, and no clock drift. */
 export const base: Omit<Scenario, 'faults' | 'operations'> = {

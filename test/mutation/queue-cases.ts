@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../src/features/queue/index.js';
-import { gate, untilAbort } from '../features/queue/helpers.js';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { gate, untilAbort } from '../features/queue/helpers.ts';
 
 const ignore = () => {};
 

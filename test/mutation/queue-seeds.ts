@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { SeedsTask } from '../../src/lab/sim/simulation.js';
-import { simulate } from '../../src/lab/test/index.js';
-import { faults, programs } from '../features/queue/programs.js';
-import { runEmbedded } from '../generated/embedded.js';
-import { queueProgram } from '../generated/queue/program.js';
-import { cases } from './queue-cases.js';
+import type { SeedsTask } from '../../src/lab/sim/simulation.ts';
+import { simulate } from '../../src/lab/test/index.ts';
+import { faults, programs } from '../features/queue/programs.ts';
+import { runEmbedded } from '../generated/embedded.ts';
+import { queueProgram } from '../generated/queue/program.ts';
+import { cases } from './queue-cases.ts';
 
 /** The result of one seed, for `hunt()`. The invariant is the title of the program that failed. */
 interface Report {

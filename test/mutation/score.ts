@@ -33,13 +33,13 @@ import {
   readScore,
   type ScoredBug,
   scoreFile,
-} from '../../src/cli/report/mutation-score.js';
-import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
-import { hunt } from './hunt.js';
-import type { Mutant } from './mutant.js';
-import { mutants, shardOf } from './mutants.js';
-import { pageFile, pageOf } from './page.js';
-import { checkBug, findByScenario, searchSeedsMax, type Verdict } from './search.js';
+} from '../../src/cli/report/mutation-score.ts';
+import { describeCommit, describeMachine } from '../../src/lab/measure/machine.ts';
+import { hunt } from './hunt.ts';
+import type { Mutant } from './mutant.ts';
+import { mutants, shardOf } from './mutants.ts';
+import { pageFile, pageOf } from './page.ts';
+import { checkBug, findByScenario, searchSeedsMax, type Verdict } from './search.ts';
 
 const { values: options } = parseArgs({
   options: {

@@ -3,9 +3,9 @@
  * seeds trigger it, so the recorded seed is only the first one to try.
  */
 import type { Piscina } from 'piscina';
-import { isCaught, type ScoredBug } from '../../src/cli/report/mutation-score.js';
-import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
-import type { Mutant } from './mutant.js';
+import { isCaught, type ScoredBug } from '../../src/cli/report/mutation-score.ts';
+import { hunt, runPinned, runSeed, seedsFor } from './hunt.ts';
+import type { Mutant } from './mutant.ts';
 
 /** With this many seeds, a bug that 1 in 50 seeds detects is missed by 1 in 400 searches. */
 export const searchSeedsMax = 300;

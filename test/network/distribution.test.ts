@@ -1,9 +1,9 @@
 /** Tests the probability distributions from which the simulated network picks its delays. */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { checkOption } from '../../src/base/options/options.js';
-import { Prng } from '../../src/base/prng.js';
-import { type Distribution, delayOption, drawMs } from '../../src/network/distribution.js';
+import { checkOption } from '../../src/base/options/options.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { type Distribution, delayOption, drawMs } from '../../src/network/distribution.ts';
 
 const draws = (distribution: number | Distribution, count = 20_000): number[] => {
   const checked = checkOption(delayOption, 'delay', distribution);

@@ -5,9 +5,9 @@
  * and all other frames are data.
  */
 import test from 'ava';
-import type { Network } from '../../src/network/network.js';
-import type { Effect } from '../../src/network/rule.js';
-import { arrived, createNetwork, frame, numbers, submit, submitAll } from './traffic.js';
+import type { Network } from '../../src/network/network.ts';
+import type { Effect } from '../../src/network/rule.ts';
+import { arrived, createNetwork, frame, numbers, submit, submitAll } from './traffic.ts';
 
 const under = (...effects: Effect[]): Network<number> => {
   const network = createNetwork();

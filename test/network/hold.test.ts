@@ -8,8 +8,8 @@
  * match it (see docs/chistributed.md).
  */
 import test from 'ava';
-import { isolate, symmetric } from '../../src/network/partition.js';
-import { arrived, createNetwork, frame, numbers, submit, submitAll } from './traffic.js';
+import { isolate, symmetric } from '../../src/network/partition.ts';
+import { arrived, createNetwork, frame, numbers, submit, submitAll } from './traffic.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 const hold = { mode: 'hold' } as const;

@@ -7,13 +7,13 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import type { Installed } from '../../src/network/installed.js';
-import { dropReasons, type Link, type TrafficCounters } from '../../src/network/link.js';
-import { Network } from '../../src/network/network.js';
-import { linksBetween } from '../../src/network/partition.js';
-import type { Effect } from '../../src/network/rule.js';
-import { anySteps, links, nodes, orderlySteps, type Step } from './steps.js';
-import { cleanLinks, frame, submit } from './traffic.js';
+import type { Installed } from '../../src/network/installed.ts';
+import { dropReasons, type Link, type TrafficCounters } from '../../src/network/link.ts';
+import { Network } from '../../src/network/network.ts';
+import { linksBetween } from '../../src/network/partition.ts';
+import type { Effect } from '../../src/network/rule.ts';
+import { anySteps, links, nodes, orderlySteps, type Step } from './steps.ts';
+import { cleanLinks, frame, submit } from './traffic.ts';
 
 interface Seen {
   readonly link: string;

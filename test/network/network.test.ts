@@ -8,10 +8,10 @@
  * frame is waiting on it.
  */
 import test from 'ava';
-import type { DropReason, NetworkFrame } from '../../src/network/link.js';
-import type { NetworkOptions } from '../../src/network/network.js';
-import { Network } from '../../src/network/network.js';
-import { isolate, symmetric } from '../../src/network/partition.js';
+import type { DropReason, NetworkFrame } from '../../src/network/link.ts';
+import type { NetworkOptions } from '../../src/network/network.ts';
+import { Network } from '../../src/network/network.ts';
+import { isolate, symmetric } from '../../src/network/partition.ts';
 import {
   arrived,
   cleanLinks,
@@ -20,7 +20,7 @@ import {
   numbers,
   submit,
   submitAll,
-} from './traffic.js';
+} from './traffic.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 

@@ -6,8 +6,8 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Prng } from '../../src/base/prng.js';
-import type { Link } from '../../src/network/link.js';
+import { Prng } from '../../src/base/prng.ts';
+import type { Link } from '../../src/network/link.ts';
 import {
   bridge,
   cutLinks,
@@ -17,7 +17,7 @@ import {
   majoritiesRing,
   type PartitionShape,
   symmetric,
-} from '../../src/network/partition.js';
+} from '../../src/network/partition.ts';
 
 const nodesOf = (size: number): string[] =>
   Array.from({ length: size }, (_, position) => `n${position + 1}`);

@@ -4,11 +4,11 @@
  * it matches.
  */
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { Network } from '../../src/network/network.js';
-import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
-import { cutOffClients } from '../../src/network/reachability.js';
-import type { Rule } from '../../src/network/rule.js';
+import { Prng } from '../../src/base/prng.ts';
+import { Network } from '../../src/network/network.ts';
+import { cutLinks, type PartitionShape } from '../../src/network/partition.ts';
+import { cutOffClients } from '../../src/network/reachability.ts';
+import type { Rule } from '../../src/network/rule.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 const clients = ['a', 'b'];

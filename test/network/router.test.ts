@@ -6,18 +6,18 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { envelopeBytes, sentMsOf } from '../../src/actor/mailbox/envelope.js';
-import { allocateLink } from '../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
-import { Links } from '../../src/actor/mailbox/links.js';
-import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
-import { allocateSpace, ringReason, Space } from '../../src/actor/space.js';
-import { monotonicMs } from '../../src/base/time/thread-time.js';
-import { linksIn } from '../../src/network/coverage.js';
-import { Router } from '../../src/network/live/router.js';
-import { Network } from '../../src/network/network.js';
-import { checkRule } from '../../src/network/rule.js';
-import { anySteps, nodes } from './steps.js';
+import { envelopeBytes, sentMsOf } from '../../src/actor/mailbox/envelope.ts';
+import { allocateLink } from '../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.ts';
+import { Links } from '../../src/actor/mailbox/links.ts';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.ts';
+import { allocateSpace, ringReason, Space } from '../../src/actor/space.ts';
+import { monotonicMs } from '../../src/base/time/thread-time.ts';
+import { linksIn } from '../../src/network/coverage.ts';
+import { Router } from '../../src/network/live/router.ts';
+import { Network } from '../../src/network/network.ts';
+import { checkRule } from '../../src/network/rule.ts';
+import { anySteps, nodes } from './steps.ts';
 
 const routerId = 4;
 const actorOf = (id) => nodes.indexOf(id) + 1;

@@ -7,8 +7,8 @@
  * nothing affects it. `link()` installs several kinds of fault in one call.
  */
 import test from 'ava';
-import type { Between, Effect, LinkOptions, Rule } from '../../src/network/rule.js';
-import { arrived, cleanLinks, createNetwork, frame, submitAll } from './traffic.js';
+import type { Between, Effect, LinkOptions, Rule } from '../../src/network/rule.ts';
+import { arrived, cleanLinks, createNetwork, frame, submitAll } from './traffic.ts';
 
 const drop: Effect = { kind: 'drop' };
 

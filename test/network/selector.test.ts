@@ -3,8 +3,8 @@
  * `'leader'` or `'minority'`.
  */
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { resolve, roles, type Selector, type SelectorContext } from '../../src/network/selector.js';
+import { Prng } from '../../src/base/prng.ts';
+import { resolve, roles, type Selector, type SelectorContext } from '../../src/network/selector.ts';
 
 const nodesOf = (size: number): string[] =>
   Array.from({ length: size }, (_, position) => `n${position + 1}`);

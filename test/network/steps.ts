@@ -1,8 +1,8 @@
 /** Provides fast-check generators for random sequences of operations on a simulated network. */
 import * as fc from 'fast-check';
-import type { Link } from '../../src/network/link.js';
-import { linksBetween } from '../../src/network/partition.js';
-import type { Between, Effect } from '../../src/network/rule.js';
+import type { Link } from '../../src/network/link.ts';
+import { linksBetween } from '../../src/network/partition.ts';
+import type { Between, Effect } from '../../src/network/rule.ts';
 
 /**
  * One operation on a network. Rules and partitions are identified by their position among those

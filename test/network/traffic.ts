@@ -9,8 +9,8 @@ import {
   dropReasons,
   type Link,
   type NetworkFrame,
-} from '../../src/network/link.js';
-import { Network, type NetworkOptions } from '../../src/network/network.js';
+} from '../../src/network/link.ts';
+import { Network, type NetworkOptions } from '../../src/network/network.ts';
 
 /** A network of n1, n2, n3 and the client c1. */
 export function createNetwork(options: Partial<NetworkOptions<number>> = {}): Network<number> {

@@ -7,8 +7,8 @@
  * in test/releases/stored/ cannot cover these cases.
  */
 import test from 'ava';
-import { type Format1Batch, format1Op } from '../../src/old-formats/format-1-batch.js';
-import { Format1Replay } from '../../src/old-formats/format-1-replay.js';
+import { type Format1Batch, format1Op } from '../../src/old-formats/format-1-batch.ts';
+import { Format1Replay } from '../../src/old-formats/format-1-replay.ts';
 
 const nothing = Buffer.alloc(0);
 

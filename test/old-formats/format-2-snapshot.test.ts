@@ -3,9 +3,9 @@
  * and is read in parts that split it at arbitrary bytes.
  */
 import test from 'ava';
-import { convertedSnapshot } from '../../src/old-formats/format-2-snapshot.js';
-import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { convertedSnapshot } from '../../src/old-formats/format-2-snapshot.ts';
+import { bytesOf } from '../../src/protocol/snapshot-format.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
 
 const entries = new Map(
   Array.from({ length: 300 }, (_, at) => [`key ${at}`, 'v'.repeat(at === 7 ? 400_000 : 10 * at)]),

@@ -8,11 +8,11 @@ import { cpSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../etcd/members.js';
-import { directoryOf } from '../support/directory.js';
-import { hangMs } from '../support/hang.js';
-import { until } from '../support/until.js';
-import { addPackages, installed, type ProjectFiles, root, run } from './project.js';
+import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../etcd/members.ts';
+import { directoryOf } from '../support/directory.ts';
+import { hangMs } from '../support/hang.ts';
+import { until } from '../support/until.ts';
+import { addPackages, installed, type ProjectFiles, root, run } from './project.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 

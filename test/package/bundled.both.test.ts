@@ -8,10 +8,10 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { filesIn, link, root, run, unpacked } from './project.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { filesIn, link, root, run, unpacked } from './project.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 

@@ -1,8 +1,8 @@
 /** Extracts the files that the build has embedded in the package's scripts. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { embeddedText } from '../../src/built-file.js';
-import { root } from './project.js';
+import { embeddedText } from '../../src/built-file.ts';
+import { root } from './project.ts';
 
 /** Returns the files embedded in a script under lib/. Gzip data in Base64 starts with `H4sI`. */
 export function embeddedIn(script: string): string[] {

@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { run, unpacked } from './project.js';
+import { run, unpacked } from './project.ts';
 
 /** The last line that each example prints. It is empty for modules that other examples import. */
 const lastLines: Readonly<Record<string, string>> = {

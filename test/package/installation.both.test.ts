@@ -7,11 +7,11 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { soak, test } from '../support/soak.js';
-import { embeddedIn } from './embedded.js';
-import { commandsFor, follow, freshClone, packCommands } from './instructions.js';
-import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
-import { sourcesOf } from './sources.js';
+import { soak, test } from '../support/soak.ts';
+import { embeddedIn } from './embedded.ts';
+import { commandsFor, follow, freshClone, packCommands } from './instructions.ts';
+import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.ts';
+import { sourcesOf } from './sources.ts';
 
 const bytesMax = 30_000_000;
 

@@ -1,8 +1,8 @@
 /** Follows the manual's installation instructions, using a fresh clone of the checkout. */
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { directoryOf, type Lifetime } from '../support/directory.js';
-import { root, run } from './project.js';
+import { directoryOf, type Lifetime } from '../support/directory.ts';
+import { root, run } from './project.ts';
 
 /** Creates a git repository with the checkout's current files and no build output. */
 export async function freshClone(t: Lifetime): Promise<string> {

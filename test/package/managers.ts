@@ -13,9 +13,9 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
-import { directoryOf, type Lifetime } from '../support/directory.js';
-import { commandsFor, follow, freshClone, linesOf, packCommands } from './instructions.js';
-import { addPackages, apps, emptyProject, manifest, run } from './project.js';
+import { directoryOf, type Lifetime } from '../support/directory.ts';
+import { commandsFor, follow, freshClone, linesOf, packCommands } from './instructions.ts';
+import { addPackages, apps, emptyProject, manifest, run } from './project.ts';
 
 interface Manager {
   /** The name that docs/install.md uses in its comments. */

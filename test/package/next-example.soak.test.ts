@@ -9,11 +9,11 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../support/directory.js';
-import { hangMs } from '../support/hang.js';
-import { until } from '../support/until.js';
-import { freePort } from './application.js';
-import { addPackages, installed, run } from './project.js';
+import { directoryOf } from '../support/directory.ts';
+import { hangMs } from '../support/hang.ts';
+import { until } from '../support/until.ts';
+import { freePort } from './application.ts';
+import { addPackages, installed, run } from './project.ts';
 
 const next = 'node_modules/next/dist/bin/next';
 

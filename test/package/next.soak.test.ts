@@ -5,9 +5,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { until } from '../support/until.js';
-import { application, checkTour, readBeside, serve } from './application.js';
-import { run } from './project.js';
+import { until } from '../support/until.ts';
+import { application, checkTour, readBeside, serve } from './application.ts';
+import { run } from './project.ts';
 
 const files = {
   'app/tour/route.js': `import { tour } from '../../tour.js';

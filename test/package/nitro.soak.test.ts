@@ -6,8 +6,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { application, checkTour, serve } from './application.js';
-import { apps, run } from './project.js';
+import { application, checkTour, serve } from './application.ts';
+import { apps, run } from './project.ts';
 
 const files = {
   'routes/tour.js': `import { tour } from '../tour.js';

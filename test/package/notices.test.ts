@@ -3,10 +3,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname, join } from 'node:path';
 import test from 'ava';
-import { webPage } from '../../src/lab/check/page/web-page.js';
-import { embeddedIn } from './embedded.js';
-import { emptyProject, filesIn, root } from './project.js';
-import { sourcesOf } from './sources.js';
+import { webPage } from '../../src/lab/check/page/web-page.ts';
+import { embeddedIn } from './embedded.ts';
+import { emptyProject, filesIn, root } from './project.ts';
+import { sourcesOf } from './sources.ts';
 
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
 

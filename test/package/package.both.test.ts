@@ -8,9 +8,9 @@
  */
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join } from 'node:path';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { addPackages, apps, filesIn, installed, root, run, unpacked } from './project.js';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { addPackages, apps, filesIn, installed, root, run, unpacked } from './project.ts';
 
 const files = {
   ...apps,

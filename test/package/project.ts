@@ -16,8 +16,8 @@ import { copyFile, link as hardLink, mkdir, readdir, readlink, symlink } from 'n
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { directoryOf, type Lifetime } from '../support/directory.js';
-import { cached } from './cache.js';
+import { directoryOf, type Lifetime } from '../support/directory.ts';
+import { cached } from './cache.ts';
 
 export const root: string = fileURLToPath(new URL('../../../', import.meta.url));
 

@@ -5,9 +5,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { soak, test } from '../support/soak.js';
-import { root, run, unpacked } from './project.js';
-import { sourcesOf } from './sources.js';
+import { soak, test } from '../support/soak.ts';
+import { root, run, unpacked } from './project.ts';
+import { sourcesOf } from './sources.ts';
 
 /** Resolves to `2 1 true`. */
 const program = `async function tryQueue(store) {

@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { root, run } from './project.js';
-import { sourcesOf } from './sources.js';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { root, run } from './project.ts';
+import { sourcesOf } from './sources.ts';
 
 const loads = ['require', 'await import'];
 

@@ -1,8 +1,8 @@
 /** Tests that stack traces from the installed package point to its TypeScript sources. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { soak, test } from '../support/soak.js';
-import { filesIn, root, run, unpacked } from './project.js';
+import { soak, test } from '../support/soak.ts';
+import { filesIn, root, run, unpacked } from './project.ts';
 
 /** Prints the stack of a call in a node, and that of an error of the library. */
 const program = `(async () => {

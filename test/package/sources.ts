@@ -1,7 +1,7 @@
 /** Finds the source files from which a script in the package was built. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from './project.js';
+import { root } from './project.ts';
 
 /**
  * Returns the sources of a script under lib/. A script without a source map names them in comments.

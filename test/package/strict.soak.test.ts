@@ -5,10 +5,10 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { outline } from '../../build/reference/outline.js';
-import { examplesOf, type Page, pages } from '../docs/markdown.js';
-import { machinePrograms } from './machine-types.js';
-import { emptyProject, link, type ProjectFiles, root, run } from './project.js';
+import { outline } from '../../build/reference/outline.ts';
+import { examplesOf, type Page, pages } from '../docs/markdown.ts';
+import { machinePrograms } from './machine-types.ts';
+import { emptyProject, link, type ProjectFiles, root, run } from './project.ts';
 
 const typed = `
   import { type BalsaStore, connect, type RaftError, openStore, type Store } from 'balsa';

@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { addPackages, filesIn, installed, link, root, run, unpacked } from './project.js';
+import { addPackages, filesIn, installed, link, root, run, unpacked } from './project.ts';
 
 /** The `@ts-expect-error` lines prove that the entry points are not typed as `any`. */
 const program = `

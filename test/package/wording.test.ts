@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { readSources } from '../tidy/source.js';
-import { manifest, root } from './project.js';
+import { readSources } from '../tidy/source.ts';
+import { manifest, root } from './project.ts';
 
 const installs =
   /\b(?:npm|pnpm|yarn|bun)\s+(?:-\S+\s+)*(?:i|install|add)\s+(?:-\S+\s+)*balsa\b(?!@https:)/;

@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { addPackages, root, run } from '../package/project.js';
-import type { Lifetime } from '../support/directory.js';
-import type { Command, Plan } from './fixtures/stage.js';
+import { addPackages, root, run } from '../package/project.ts';
+import type { Lifetime } from '../support/directory.ts';
+import type { Command, Plan } from './fixtures/stage.ts';
 
 export interface Platform extends Plan {
   /** Starts the tour. */

@@ -12,9 +12,9 @@ import { once } from 'node:events';
 import { cpSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installed } from '../package/project.js';
-import { directoryOf, type Lifetime } from '../support/directory.js';
-import { platforms } from './platforms.js';
+import { installed } from '../package/project.ts';
+import { directoryOf, type Lifetime } from '../support/directory.ts';
+import { platforms } from './platforms.ts';
 
 /** The deep run has no time limit for a step, but a tour that hangs must end. */
 const minutesMax = 30;

@@ -7,10 +7,10 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isOneBatch } from '../../src/protocol/batch-check.js';
-import { viewOf } from '../../src/protocol/bytes.js';
-import { batchField, batchHeaderBytes, commandFlag, op } from '../../src/protocol/command.js';
-import { type Command, checkPayload, get, payloadOf, register, set } from './batches.js';
+import { isOneBatch } from '../../src/protocol/batch-check.ts';
+import { viewOf } from '../../src/protocol/bytes.ts';
+import { batchField, batchHeaderBytes, commandFlag, op } from '../../src/protocol/command.ts';
+import { type Command, checkPayload, get, payloadOf, register, set } from './batches.ts';
 
 const commands: readonly Command[] = [
   set('key', 'value'),

@@ -3,18 +3,18 @@
  * and decode the responses.
  */
 
-import { codecs } from '../../src/api/codec.js';
-import { entriesOf } from '../../src/client/batches/responses.js';
-import { BatchReader } from '../../src/protocol/batch-reader.js';
-import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
-import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
-import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/protocol/command.js';
-import { readLeaseUpdates } from '../../src/protocol/lease-update.js';
-import { outcomeName } from '../../src/protocol/outcome.js';
-import { ResponseReader } from '../../src/protocol/response.js';
-import { decodeValue, type Value } from '../../src/protocol/value.js';
-import type { EntryPosition } from '../../src/state-machine/entry-applier.js';
-import type { StateMachine } from '../../src/state-machine/state-machine.js';
+import { codecs } from '../../src/api/codec.ts';
+import { entriesOf } from '../../src/client/batches/responses.ts';
+import { BatchReader } from '../../src/protocol/batch-reader.ts';
+import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.ts';
+import { type ByteRange, viewOf } from '../../src/protocol/bytes.ts';
+import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/protocol/command.ts';
+import { readLeaseUpdates } from '../../src/protocol/lease-update.ts';
+import { outcomeName } from '../../src/protocol/outcome.ts';
+import { ResponseReader } from '../../src/protocol/response.ts';
+import { decodeValue, type Value } from '../../src/protocol/value.ts';
+import type { EntryPosition } from '../../src/state-machine/entry-applier.ts';
+import type { StateMachine } from '../../src/state-machine/state-machine.ts';
 
 export type Command =
   | {

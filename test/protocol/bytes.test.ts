@@ -1,6 +1,6 @@
 /** Tests that the helpers for byte ranges stay within the bounds of their buffers. */
 import test from 'ava';
-import { bytesIn, copyBytes } from '../../src/protocol/bytes.js';
+import { bytesIn, copyBytes } from '../../src/protocol/bytes.ts';
 
 test('bytesIn() stops at the end of the Buffer, even if the underlying memory continues', (t) => {
   const bytes = Buffer.from([1, 2, 3, 4]).subarray(0, 2);

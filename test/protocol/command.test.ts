@@ -7,18 +7,18 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../src/base/errors.js';
-import { BatchReader } from '../../src/protocol/batch-reader.js';
-import { BatchWriter } from '../../src/protocol/batch-writer.js';
-import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { BatchReader } from '../../src/protocol/batch-reader.ts';
+import { BatchWriter } from '../../src/protocol/batch-writer.ts';
+import { type ByteRange, viewOf } from '../../src/protocol/bytes.ts';
 import {
   batchField,
   batchHeaderBytes,
   commandFlag,
   op,
   stampBatch,
-} from '../../src/protocol/command.js';
-import { decodeValue, type Value } from '../../src/protocol/value.js';
+} from '../../src/protocol/command.ts';
+import { decodeValue, type Value } from '../../src/protocol/value.ts';
 import {
   addCommand,
   type Batch,
@@ -29,7 +29,7 @@ import {
   register,
   set,
   stampOf,
-} from './batches.js';
+} from './batches.ts';
 
 /** Generates records that have a prototype, like object literals. */
 const record = <T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>

@@ -3,8 +3,8 @@
  * codec converts values to bytes, and `balsa` is the default one.
  */
 import test from 'ava';
-import { hashOf, isExpected } from '../../src/protocol/expected-value.js';
-import { valueToBytes } from '../../src/protocol/value.js';
+import { hashOf, isExpected } from '../../src/protocol/expected-value.ts';
+import { valueToBytes } from '../../src/protocol/value.ts';
 
 const earlier = Buffer.from('06ff0f3b22016149023a02', 'hex');
 const present = valueToBytes(new Map([['a', 1]]));

@@ -5,14 +5,14 @@
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { checkedKeyText, keyBytes, keyText } from '../../src/api/key-range.js';
-import { codecs } from '../../src/protocol/codecs.js';
-import { ByteReader } from '../../src/protocol/encoding/byte-reader.js';
-import { readPlain } from '../../src/protocol/encoding/plain-reader.js';
-import { argumentsHashOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
-import { utf8Of } from '../../src/protocol/text.js';
-import { countAt, decodeValue, encodeValue, valueToBytes } from '../../src/protocol/value.js';
-import { propertySeed } from '../support/seeds.js';
+import { checkedKeyText, keyBytes, keyText } from '../../src/api/key-range.ts';
+import { codecs } from '../../src/protocol/codecs.ts';
+import { ByteReader } from '../../src/protocol/encoding/byte-reader.ts';
+import { readPlain } from '../../src/protocol/encoding/plain-reader.ts';
+import { argumentsHashOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.ts';
+import { utf8Of } from '../../src/protocol/text.ts';
+import { countAt, decodeValue, encodeValue, valueToBytes } from '../../src/protocol/value.ts';
+import { propertySeed } from '../support/seeds.ts';
 
 const runs = { seed: propertySeed(), numRuns: 300 };
 const orError = (call: () => unknown) => {

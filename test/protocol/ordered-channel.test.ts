@@ -4,7 +4,7 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
+import { OrderedChannel } from '../../src/protocol/ordered-channel.ts';
 
 /** Creates one end of a channel, and records the frames it sends and the messages it receives. */
 function end() {

@@ -6,10 +6,10 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../src/base/errors.js';
-import type { ByteRange } from '../../src/protocol/bytes.js';
-import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.js';
-import { numbersAsBytes, ResponseReader, ResponseWriter } from '../../src/protocol/response.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import type { ByteRange } from '../../src/protocol/bytes.ts';
+import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.ts';
+import { numbersAsBytes, ResponseReader, ResponseWriter } from '../../src/protocol/response.ts';
 
 interface Given {
   readonly code: Outcome;

@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import type { Machine } from '../../src/protocol/custom-machine.js';
-import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import type { Value } from '../../src/protocol/value.js';
-import { MachineHost } from '../../src/state-machine/machine-host.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { trials } from '../support/seeds.js';
-import { apply, type Batch, del, register, set } from './batches.js';
-import { restore, snapshotOf } from './snapshots.js';
+import type { Machine } from '../../src/protocol/custom-machine.ts';
+import { bytesOf } from '../../src/protocol/snapshot-format.ts';
+import type { Value } from '../../src/protocol/value.ts';
+import { MachineHost } from '../../src/state-machine/machine-host.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { trials } from '../support/seeds.ts';
+import { apply, type Batch, del, register, set } from './batches.ts';
+import { restore, snapshotOf } from './snapshots.ts';
 
 const limits = { sessionsMax: 4, serialWindowMax: 16 };
 

@@ -1,6 +1,6 @@
 /** Provides helpers that take and restore a state machine snapshot as a single buffer. */
-import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import type { StateMachine } from '../../src/state-machine/state-machine.js';
+import { bytesOf } from '../../src/protocol/snapshot-format.ts';
+import type { StateMachine } from '../../src/state-machine/state-machine.ts';
 
 export function snapshotOf(machine: StateMachine): Uint8Array {
   return bytesOf(machine.snapshot());

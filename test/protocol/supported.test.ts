@@ -11,10 +11,10 @@ import { transformSync } from 'esbuild';
 import { enableMapSet, produce } from 'immer';
 import * as valibot from 'valibot';
 import { z } from 'zod';
-import { applyToJson } from '../../src/features/shared/to-json.js';
-import { codecs } from '../../src/protocol/codecs.js';
-import { valueToBytes } from '../../src/protocol/value.js';
-import { copied, outline as outlineOf } from './values.js';
+import { applyToJson } from '../../src/features/shared/to-json.ts';
+import { codecs } from '../../src/protocol/codecs.ts';
+import { valueToBytes } from '../../src/protocol/value.ts';
+import { copied, outline as outlineOf } from './values.ts';
 
 const code = 'RAFT_VALUE_NOT_CLONEABLE';
 const money = 'class Money { unit = 1; #cents = 5; get cents() { return this.#cents; } }';

@@ -7,12 +7,12 @@ import assert from 'node:assert/strict';
 import { DefaultSerializer } from 'node:v8';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../src/base/errors.js';
-import { viewNames } from '../../src/protocol/encoding/structured-format.js';
-import { numberAt } from '../../src/protocol/number.js';
-import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
-import { trials } from '../support/seeds.js';
-import { anyValue, decoded, outline, withStack } from './values.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { viewNames } from '../../src/protocol/encoding/structured-format.ts';
+import { numberAt } from '../../src/protocol/number.ts';
+import { isSameValue, valueToBytes } from '../../src/protocol/value.ts';
+import { trials } from '../support/seeds.ts';
+import { anyValue, decoded, outline, withStack } from './values.ts';
 
 const runs = { numRuns: trials(200, 20_000) };
 const stored = (hex: string): Buffer => Buffer.from(`06ff0f${hex}`, 'hex');

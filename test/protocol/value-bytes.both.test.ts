@@ -6,12 +6,12 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
 import { Packr } from 'msgpackr/pack';
-import { isRaftError } from '../../src/base/errors.js';
-import { exactSumOf, numberAt } from '../../src/protocol/number.js';
-import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
-import { trials } from '../support/seeds.js';
-import { soak } from '../support/soak.js';
-import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { exactSumOf, numberAt } from '../../src/protocol/number.ts';
+import { isSameValue, valueToBytes } from '../../src/protocol/value.ts';
+import { trials } from '../support/seeds.ts';
+import { soak } from '../support/soak.ts';
+import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.ts';
 
 const runs = { numRuns: trials(200, 20_000) };
 const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex');

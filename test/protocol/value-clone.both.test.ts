@@ -8,10 +8,10 @@ import { BlockList, SocketAddress } from 'node:net';
 import { compileFunction, runInNewContext, Script } from 'node:vm';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../src/base/errors.js';
-import { valueToBytes } from '../../src/protocol/value.js';
-import { trials } from '../support/seeds.js';
-import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { valueToBytes } from '../../src/protocol/value.ts';
+import { trials } from '../support/seeds.ts';
+import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.ts';
 
 const runs = { numRuns: trials(200, 20_000) };
 

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { type Codec, codecs } from '../../src/api/codec.js';
-import { tryOrUndefined } from '../../src/base/errors.js';
-import { jsonToBytes } from '../../src/protocol/encoding/json-writer.js';
-import { soak } from '../support/soak.js';
+import { type Codec, codecs } from '../../src/api/codec.ts';
+import { tryOrUndefined } from '../../src/base/errors.ts';
+import { jsonToBytes } from '../../src/protocol/encoding/json-writer.ts';
+import { soak } from '../support/soak.ts';
 
 const anything = fc.anything({
   withBigInt: true,

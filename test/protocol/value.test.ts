@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { isRaftError } from '../../src/base/errors.js';
-import { withoutBufferMarks } from '../../src/protocol/encoding/tags.js';
-import { decodeValue, encodeValue, valueByteLength } from '../../src/protocol/value.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { withoutBufferMarks } from '../../src/protocol/encoding/tags.ts';
+import { decodeValue, encodeValue, valueByteLength } from '../../src/protocol/value.ts';
 
 const memory = Buffer.from(new SharedArrayBuffer(1 << 20));
 

@@ -3,7 +3,7 @@
  */
 import * as types from 'node:util/types';
 import * as fc from 'fast-check';
-import { decodeValue, valueToBytes } from '../../src/protocol/value.js';
+import { decodeValue, valueToBytes } from '../../src/protocol/value.ts';
 
 export function decoded(bytes: Buffer): unknown {
   return decodeValue(bytes, 0, bytes.length);

@@ -8,12 +8,12 @@
  * In a leadership transfer, the leader sends TimeoutNow to make its successor start an election. A
  * "pitfall" is a numbered category of bugs in docs/internals/mutation-tests.md.
  */
-import { seedsOf, trials } from '../support/seeds.js';
-import { sized, test } from '../support/soak.js';
-import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';
-import { TestNetwork } from './harness/network.js';
-import type { TestNode } from './harness/node.js';
-import { follower, leader, storedVote } from './harness/roles.js';
+import { seedsOf, trials } from '../support/seeds.ts';
+import { sized, test } from '../support/soak.ts';
+import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.ts';
+import { TestNetwork } from './harness/network.ts';
+import type { TestNode } from './harness/node.ts';
+import { follower, leader, storedVote } from './harness/roles.ts';
 
 /** Returns a three-node leader with CheckQuorum and a committed no-op. Its lease clock is at 10. */
 function settled(options: Parameters<typeof leader>[0] = {}): TestNode {

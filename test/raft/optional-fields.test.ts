@@ -1,6 +1,6 @@
 /** Tests that the Raft core accepts messages whose optional fields are omitted. */
 import test from 'ava';
-import { type MessageOf, Raft } from '../../src/raft/index.js';
+import { type MessageOf, Raft } from '../../src/raft/index.ts';
 
 test('the core responds to a heartbeat that has none of the optional fields', (t) => {
   const raft = new Raft({

@@ -3,8 +3,8 @@
  * problem.
  */
 import test from 'ava';
-import { Raft, type RaftOptions } from '../../src/raft/index.js';
-import { entryAt } from './harness/node.js';
+import { Raft, type RaftOptions } from '../../src/raft/index.ts';
+import { entryAt } from './harness/node.ts';
 
 const valid: RaftOptions = {
   id: 'n1',

@@ -7,9 +7,9 @@
  * such a read. A tick is the unit of time for a node's timers.
  */
 import test from 'ava';
-import { heartbeat, only, preVote } from './harness/messages.js';
-import { TestNetwork } from './harness/network.js';
-import { follower } from './harness/roles.js';
+import { heartbeat, only, preVote } from './harness/messages.ts';
+import { TestNetwork } from './harness/network.ts';
+import { follower } from './harness/roles.ts';
 
 const calm = { isAwaited: false };
 

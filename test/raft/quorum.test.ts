@@ -7,7 +7,7 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { createConfiguration } from '../../src/raft/configuration.js';
+import { createConfiguration } from '../../src/raft/configuration.ts';
 import {
   hasQuorum,
   hasQuorumOfBits,
@@ -15,7 +15,7 @@ import {
   minorityOf,
   quorumValue,
   voteResult,
-} from '../../src/raft/quorum.js';
+} from '../../src/raft/quorum.ts';
 
 const ids = Array.from({ length: 12 }, (_, i) => `n${i + 1}`);
 

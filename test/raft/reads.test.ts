@@ -15,10 +15,10 @@ import {
   only,
   readIndex,
   readIndexAnswer,
-} from './harness/messages.js';
-import { TestNetwork } from './harness/network.js';
-import type { TestNode } from './harness/node.js';
-import { candidate, follower, leader } from './harness/roles.js';
+} from './harness/messages.ts';
+import { TestNetwork } from './harness/network.ts';
+import type { TestNode } from './harness/node.ts';
+import { candidate, follower, leader } from './harness/roles.ts';
 
 /** A leader that has committed the noop of its term. */
 function settled(options: Parameters<typeof leader>[0] = {}): TestNode {

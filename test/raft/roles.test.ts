@@ -7,7 +7,7 @@
  * category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { InvariantError, type Message, Raft } from '../../src/raft/index.js';
+import { InvariantError, type Message, Raft } from '../../src/raft/index.ts';
 import {
   append,
   appended,
@@ -22,8 +22,8 @@ import {
   requestVote,
   timeoutNow,
   vote,
-} from './harness/messages.js';
-import { candidate, follower, leader, progressOf } from './harness/roles.js';
+} from './harness/messages.ts';
+import { candidate, follower, leader, progressOf } from './harness/roles.ts';
 
 const roles = {
   follower: () => follower({ hardState: { currentTerm: 2 }, terms: [1, 2] }),

@@ -4,8 +4,8 @@
  * them. Each scenario is a scripted run of a few Raft nodes, and its transcript lists every message
  * that they exchange.
  */
-import { addLearner, carries, promote, remove } from './harness/members.js';
-import { basic, scenario } from './harness/scenario.js';
+import { addLearner, carries, promote, remove } from './harness/members.ts';
+import { basic, scenario } from './harness/scenario.ts';
 
 scenario('learner-added-and-promoted', { joiners: ['n4'] }, (c) => {
   c.title('A node joins as a learner and becomes a voter');

@@ -4,9 +4,9 @@
  * them. Each scenario is a scripted run of a few Raft nodes, and its transcript lists every message
  * that they exchange.
  */
-import type { Conversation } from './harness/conversation.js';
-import { promote, remove } from './harness/members.js';
-import { scenario } from './harness/scenario.js';
+import type { Conversation } from './harness/conversation.ts';
+import { promote, remove } from './harness/members.ts';
+import { scenario } from './harness/scenario.ts';
 
 /** Leaves n3 without three entries that the other nodes have compacted into snapshots. */
 function leaveBehind(c: Conversation): void {

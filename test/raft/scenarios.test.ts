@@ -3,8 +3,8 @@
  * docs/transcripts/. `harness/scenario.ts` explains how to update them. Each scenario is a scripted
  * run of a few Raft nodes, and its transcript lists every message that they exchange.
  */
-import { Conversation } from './harness/conversation.js';
-import { basic, scenario } from './harness/scenario.js';
+import { Conversation } from './harness/conversation.ts';
+import { basic, scenario } from './harness/scenario.ts';
 
 scenario('first-election', {}, (c) => {
   c.title('Start here: three nodes elect their first leader');

@@ -9,15 +9,15 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { trials } from '../support/seeds.js';
-import { sized, soak } from '../support/soak.js';
-import { TestNetwork } from './harness/network.js';
+import { trials } from '../support/seeds.ts';
+import { sized, soak } from '../support/soak.ts';
+import { TestNetwork } from './harness/network.ts';
 import {
   type Outcome,
   requireConvergence,
   runTurmoil,
   type TurmoilOptions,
-} from './harness/turmoil.js';
+} from './harness/turmoil.ts';
 
 const rate = (max: number): fc.Arbitrary<number> =>
   fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);

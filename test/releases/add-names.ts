@@ -1,6 +1,6 @@
 /** `npm run surface`: adds new public names to surface.txt. It never removes one. */
 import { writeFileSync } from 'node:fs';
-import { compareSurface, listFile } from './surface.js';
+import { compareSurface, listFile } from './surface.ts';
 
 const { gone, unlisted, merged } = await compareSurface();
 writeFileSync(listFile, `${merged.join('\n')}\n`);

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { root } from '../package/project.js';
+import { root } from '../package/project.ts';
 
 /** Builds a commit, and returns its directory, which is removed when this process exits. */
 export function buildRelease(commit: string): string {

@@ -6,21 +6,21 @@
  */
 
 import test from 'ava';
-import { codecs } from '../../src/api/codec.js';
-import { BalsaLevel } from '../../src/features/adapters/level/index.js';
-import { frameToValue } from '../../src/features/adapters/socket-io/keys.js';
-import { itemOf } from '../../src/features/adapters/unstorage/items.js';
-import { openCache } from '../../src/features/cache/index.js';
-import { openQueue } from '../../src/features/queue/index.js';
-import { onceRange, openStore } from '../../src/index.js';
-import { lastOpOf, op } from '../../src/protocol/command.js';
-import { isFormat8Tag } from '../../src/protocol/encoding/tags.js';
-import { recordIn } from '../../src/protocol/once-record.js';
-import { MachineHost } from '../../src/state-machine/machine-host.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { ready } from '../client/conversation.js';
-import { apply, clock, set } from '../protocol/batches.js';
-import { allEntries } from '../support/whole-store.js';
+import { codecs } from '../../src/api/codec.ts';
+import { BalsaLevel } from '../../src/features/adapters/level/index.ts';
+import { frameToValue } from '../../src/features/adapters/socket-io/keys.ts';
+import { itemOf } from '../../src/features/adapters/unstorage/items.ts';
+import { openCache } from '../../src/features/cache/index.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { onceRange, openStore } from '../../src/index.ts';
+import { lastOpOf, op } from '../../src/protocol/command.ts';
+import { isFormat8Tag } from '../../src/protocol/encoding/tags.ts';
+import { recordIn } from '../../src/protocol/once-record.ts';
+import { MachineHost } from '../../src/state-machine/machine-host.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { ready } from '../client/conversation.ts';
+import { apply, clock, set } from '../protocol/batches.ts';
+import { allEntries } from '../support/whole-store.ts';
 
 const bytes = Buffer.of(0xff, 0);
 const plain = Uint8Array.of(0xff, 0);

@@ -4,11 +4,11 @@
  * and its numbered writes have no identity.
  */
 import test from 'ava';
-import { createCluster } from '../../src/index.js';
-import { BatchReader } from '../../src/protocol/batch-reader.js';
-import { anyRevision, op } from '../../src/protocol/command.js';
-import { ready } from '../client/conversation.js';
-import { responseTo, resultMachine, unpack } from './fixtures/stored.js';
+import { createCluster } from '../../src/index.ts';
+import { BatchReader } from '../../src/protocol/batch-reader.ts';
+import { anyRevision, op } from '../../src/protocol/command.ts';
+import { ready } from '../client/conversation.ts';
+import { responseTo, resultMachine, unpack } from './fixtures/stored.ts';
 
 test('the keyed commands in a 0.8.0 log keep their responses, and are not applied again', async (t) => {
   const { dataDir, expected } = unpack(t, 'd097711-results-killed');

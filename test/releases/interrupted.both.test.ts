@@ -4,21 +4,21 @@
  * full disk. The next start must find the same complete state on all nodes.
  */
 import { dirname } from 'node:path';
-import { Prng } from '../../src/base/prng.js';
-import { replaceWithBackup } from '../../src/cluster/backups/restore.js';
-import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { readableSnapshot } from '../../src/old-formats/format-2-snapshot.js';
-import { skipEntry } from '../../src/state-machine/commands/revision-skip.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import type { Identity } from '../../src/storage/descriptions.js';
-import { readIdentity } from '../../src/storage/directory/identity.js';
-import type { FileSystem } from '../../src/storage/file-system/file-system.js';
-import { verifyLog } from '../../src/storage/index.js';
-import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
-import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
-import { sized, soak, test, times } from '../support/soak.js';
-import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';
+import { Prng } from '../../src/base/prng.ts';
+import { replaceWithBackup } from '../../src/cluster/backups/restore.ts';
+import { NodeDirectories } from '../../src/cluster/directories/node-directories.ts';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { readableSnapshot } from '../../src/old-formats/format-2-snapshot.ts';
+import { skipEntry } from '../../src/state-machine/commands/revision-skip.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import type { Identity } from '../../src/storage/descriptions.ts';
+import { readIdentity } from '../../src/storage/directory/identity.ts';
+import type { FileSystem } from '../../src/storage/file-system/file-system.ts';
+import { verifyLog } from '../../src/storage/index.ts';
+import { type NodeContents, readContents } from '../../src/storage/node-contents.ts';
+import { BackupReader } from '../../src/storage/snapshot/backup-file.ts';
+import { sized, soak, test, times } from '../support/soak.ts';
+import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.ts';
 
 const directories = { n1: '/data/n1', n2: '/data/n2', n3: '/data/n3' };
 const paths = Object.values(directories);

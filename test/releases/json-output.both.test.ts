@@ -3,10 +3,10 @@
  * each command, followed by its fields. A field is a number unless a type follows its name.
  */
 import { readFileSync } from 'node:fs';
-import { balsaHere } from '../cli/in-process.js';
-import { isInstalled } from '../etcd/installed.js';
-import { needing } from '../support/slow.js';
-import { soak, test } from '../support/soak.js';
+import { balsaHere } from '../cli/in-process.ts';
+import { isInstalled } from '../etcd/installed.ts';
+import { needing } from '../support/slow.ts';
+import { soak, test } from '../support/soak.ts';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
 const hasEtcd = isInstalled('etcd') && isInstalled('h2load');

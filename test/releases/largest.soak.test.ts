@@ -3,9 +3,9 @@
  * recorded in `largest/sizes.json`, is still accepted.
  */
 import test, { type ExecutionContext } from 'ava';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
-import { calls } from './largest/calls.js';
-import { ownCheckout as checkout, columns, fits, readSizes } from './largest/sizes.js';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.ts';
+import { calls } from './largest/calls.ts';
+import { ownCheckout as checkout, columns, fits, readSizes } from './largest/sizes.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 

@@ -20,8 +20,8 @@ import {
   type Type,
   type Symbol as TypeSymbol,
 } from 'typescript/sync';
-import { entryFiles } from '../../build/reference/types/library.js';
-import { docBefore } from '../../build/reference/types/syntax.js';
+import { entryFiles } from '../../build/reference/types/library.ts';
+import { docBefore } from '../../build/reference/types/syntax.ts';
 
 /** Types that applications only pass on, and whose members are not public. */
 const opaque = ['ClientPort', 'GuestPort', 'Layout'];

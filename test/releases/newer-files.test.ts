@@ -5,11 +5,11 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../src/index.js';
-import { dataFormat } from '../../src/storage/format.js';
-import { withVersion } from '../../src/storage/wal/wal-segment.js';
-import { balsaHere } from '../cli/in-process.js';
-import { bytesIn, unpack } from './fixtures/stored.js';
+import { createCluster } from '../../src/index.ts';
+import { dataFormat } from '../../src/storage/format.ts';
+import { withVersion } from '../../src/storage/wal/wal-segment.ts';
+import { balsaHere } from '../cli/in-process.ts';
+import { bytesIn, unpack } from './fixtures/stored.ts';
 
 /** By file extension, a function that makes such a file look like a later release's. */
 const newerFiles: Readonly<Record<string, (bytes: Buffer) => Uint8Array | string>> = {

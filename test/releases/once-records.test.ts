@@ -6,9 +6,9 @@
 import { readFileSync } from 'node:fs';
 import { mock } from 'node:test';
 import test from 'ava';
-import { deletion } from '../../src/api/basic-store.js';
-import { createCluster } from '../../src/index.js';
-import { recordKeyOf } from '../../src/protocol/once-keys.js';
+import { deletion } from '../../src/api/basic-store.ts';
+import { createCluster } from '../../src/index.ts';
+import { recordKeyOf } from '../../src/protocol/once-keys.ts';
 
 /** What 0.3.0 has stored for the calls below, in base64. */
 const records = JSON.parse(readFileSync('test/releases/fixtures/once-records.json', 'utf8'));

@@ -4,12 +4,12 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { sections } from '../../benchmarks/report/sections.js';
-import { runChistributed } from '../../src/cli/chi/chistributed-program.js';
-import { nodeHelp } from '../../src/cli/chi/node-arguments.js';
-import { createCluster } from '../../src/index.js';
-import { commands } from '../../src/lab/chistributed/commands/commands.js';
-import { balsaHere, inProcess } from '../cli/in-process.js';
+import { sections } from '../../benchmarks/report/sections.ts';
+import { runChistributed } from '../../src/cli/chi/chistributed-program.ts';
+import { nodeHelp } from '../../src/cli/chi/node-arguments.ts';
+import { createCluster } from '../../src/index.ts';
+import { commands } from '../../src/lab/chistributed/commands/commands.ts';
+import { balsaHere, inProcess } from '../cli/in-process.ts';
 
 export async function programNames(root: string): Promise<string[]> {
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));

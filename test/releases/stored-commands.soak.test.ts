@@ -4,9 +4,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { type ClusterOptions, createCluster } from '../../src/index.js';
-import { balsaHere } from '../cli/in-process.js';
-import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
+import { type ClusterOptions, createCluster } from '../../src/index.ts';
+import { balsaHere } from '../cli/in-process.ts';
+import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.ts';
 
 async function contentsIn(options: ClusterOptions): Promise<unknown> {
   await using cluster = await createCluster({ threads: 0, ...options });

@@ -8,13 +8,13 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { crc32 } from 'node:zlib';
-import { type ClusterOptions, createCluster } from '../../src/index.js';
-import { readReceipts, receiptBytes, writeReceipt } from '../../src/protocol/receipt.js';
-import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
-import { balsaHere } from '../cli/in-process.js';
-import { damageLog } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
+import { type ClusterOptions, createCluster } from '../../src/index.ts';
+import { readReceipts, receiptBytes, writeReceipt } from '../../src/protocol/receipt.ts';
+import { lockDirectory } from '../../src/storage/directory/directory-lock.ts';
+import { balsaHere } from '../cli/in-process.ts';
+import { damageLog } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.ts';
 
 const machine = { stateMachine: listMachine };
 const directories: Readonly<Record<string, ClusterOptions>> = {

@@ -4,8 +4,8 @@
  * client sessions.
  */
 import test from 'ava';
-import { createCluster } from '../../src/index.js';
-import { listMachine, unpack } from './fixtures/stored.js';
+import { createCluster } from '../../src/index.ts';
+import { listMachine, unpack } from './fixtures/stored.ts';
 
 const sessionTtlMs = 365 * 86_400_000;
 const options = { size: 1, threads: 0, retry: true, stateMachine: listMachine, sessionTtlMs };

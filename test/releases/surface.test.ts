@@ -4,8 +4,8 @@
  * accident.
  */
 import test from 'ava';
-import { lazy } from '../support/lazy.js';
-import { compareSurface, differenceOf } from './surface.js';
+import { lazy } from '../support/lazy.ts';
+import { compareSurface, differenceOf } from './surface.ts';
 
 const compared = lazy(compareSurface);
 

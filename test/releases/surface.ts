@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { libraryNames } from './library-names.js';
-import { programNames } from './program-names.js';
+import { libraryNames } from './library-names.ts';
+import { programNames } from './program-names.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 

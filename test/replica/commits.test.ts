@@ -7,14 +7,14 @@
  * operation that renames the first keys under one prefix to another prefix.
  */
 import test from 'ava';
-import { outcomeName } from '../../src/protocol/outcome.js';
-import { ResponseReader } from '../../src/protocol/response.js';
-import { Admission } from '../../src/replica/admission.js';
-import { Proposals } from '../../src/replica/proposals.js';
-import { nobody } from '../../src/replica/replies.js';
-import { shortage } from '../../src/replica/usage-monitor.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, del, move, payloadOf, set } from '../protocol/batches.js';
+import { outcomeName } from '../../src/protocol/outcome.ts';
+import { ResponseReader } from '../../src/protocol/response.ts';
+import { Admission } from '../../src/replica/admission.ts';
+import { Proposals } from '../../src/replica/proposals.ts';
+import { nobody } from '../../src/replica/replies.ts';
+import { shortage } from '../../src/replica/usage-monitor.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, del, move, payloadOf, set } from '../protocol/batches.ts';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 

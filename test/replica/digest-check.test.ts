@@ -7,9 +7,9 @@
  * writes are paused if they get too far ahead. Checks repeat at a configured interval.
  */
 import test from 'ava';
-import { nodeBounds } from '../../src/replica/bounds.js';
-import { DigestCheck } from '../../src/replica/corruption/digest-check.js';
-import { Pace } from '../../src/replica/snapshots/pace.js';
+import { nodeBounds } from '../../src/replica/bounds.ts';
+import { DigestCheck } from '../../src/replica/corruption/digest-check.ts';
+import { Pace } from '../../src/replica/snapshots/pace.ts';
 
 /** The terms of a log after two elections. Indexes 3 and 4 are the new leaders' no-ops. */
 const terms = [0, 1, 1, 2, 3];

@@ -1,6 +1,6 @@
 /** Tests which node is chosen to start an election when the leader's thread has exited. */
 import test from 'ava';
-import { failoverCandidate } from '../../src/replica/failover.js';
+import { failoverCandidate } from '../../src/replica/failover.ts';
 
 test('failoverCandidate() picks the node with the highest last log term, and then the longest log (§5.4.1)', (t) => {
   const short = { id: 'n1', lastLogTerm: 3, lastLogIndex: 7 };

@@ -4,17 +4,17 @@
  * exchange step by step. In one round, each node reads its mailbox, ticks and flushes.
  */
 
-import { allocateLink } from '../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
-import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
-import { type ActorId, allocateSpace, Space } from '../../src/actor/space.js';
+import { allocateLink } from '../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.ts';
+import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.ts';
+import { type ActorId, allocateSpace, Space } from '../../src/actor/space.ts';
 import {
   createMemberTable,
   type Member,
   type MemberTable,
-} from '../../src/base/memory/member-table.js';
-import { BatchWriter } from '../../src/protocol/batch-writer.js';
-import { op } from '../../src/protocol/command.js';
+} from '../../src/base/memory/member-table.ts';
+import { BatchWriter } from '../../src/protocol/batch-writer.ts';
+import { op } from '../../src/protocol/command.ts';
 import {
   type Consistency,
   clientFrame,
@@ -22,17 +22,17 @@ import {
   type RejectionReason,
   readHeaderBytes,
   rejectionReason,
-} from '../../src/protocol/frames.js';
-import { outcome } from '../../src/protocol/outcome.js';
-import { ResponseReader } from '../../src/protocol/response.js';
-import { decodeValue, type Value } from '../../src/protocol/value.js';
-import type { Raft, Ready } from '../../src/raft/index.js';
-import { bootReplica } from '../../src/replica/boot.js';
-import type { Replica } from '../../src/replica/replica.js';
-import type { HistoryLimits } from '../../src/state-machine/keys/history.js';
-import { reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
-import type { StateMachine } from '../../src/state-machine/state-machine.js';
-import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
+} from '../../src/protocol/frames.ts';
+import { outcome } from '../../src/protocol/outcome.ts';
+import { ResponseReader } from '../../src/protocol/response.ts';
+import { decodeValue, type Value } from '../../src/protocol/value.ts';
+import type { Raft, Ready } from '../../src/raft/index.ts';
+import { bootReplica } from '../../src/replica/boot.ts';
+import type { Replica } from '../../src/replica/replica.ts';
+import type { HistoryLimits } from '../../src/state-machine/keys/history.ts';
+import { reserveStoreMemory } from '../../src/state-machine/memory/memory.ts';
+import type { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { createMemory, openMemoryStorage } from '../../src/storage/index.ts';
 
 /** One node of the fleet. */
 export interface FleetNode extends Member {

@@ -3,8 +3,8 @@
  * memory. Each of these values is a gauge.
  */
 import test from 'ava';
-import { createMemberTable } from '../../src/base/memory/member-table.js';
-import { allocateGauges, GaugeBoard, type Gauges } from '../../src/replica/gauges.js';
+import { createMemberTable } from '../../src/base/memory/member-table.ts';
+import { allocateGauges, GaugeBoard, type Gauges } from '../../src/replica/gauges.ts';
 
 const members = createMemberTable(['n1', 'n2'].map((id, at) => ({ id, actor: at + 1 })));
 

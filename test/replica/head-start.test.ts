@@ -3,12 +3,12 @@
  * new leader can replay its own log first. A tick is the unit of time for a node's timers.
  */
 import test from 'ava';
-import { Applier } from '../../src/replica/applier.js';
-import { nodeBounds } from '../../src/replica/bounds.js';
-import { Pace } from '../../src/replica/snapshots/pace.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
-import { makeEntry } from '../storage/model.js';
+import { Applier } from '../../src/replica/applier.ts';
+import { nodeBounds } from '../../src/replica/bounds.ts';
+import { Pace } from '../../src/replica/snapshots/pace.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { createMemory, openMemoryStorage } from '../../src/storage/index.ts';
+import { makeEntry } from '../storage/model.ts';
 
 /**
  * Returns the last index applied by a node that started in term 1 with `entries` committed entries.

@@ -3,7 +3,7 @@
  * lifetime of a node or client, and a new one reuses the same address.
  */
 import test from 'ava';
-import { Fleet, type FleetNode } from './fleet.js';
+import { Fleet, type FleetNode } from './fleet.ts';
 
 /** Creates a leader that cannot commit, with a pending write that a follower has forwarded. */
 function inDoubt(): { fleet: Fleet; leader: FleetNode; follower: FleetNode } {

@@ -3,7 +3,7 @@
  * for a node's timers.
  */
 import test from 'ava';
-import { LeaderHints } from '../../src/replica/leader-hint.js';
+import { LeaderHints } from '../../src/replica/leader-hint.ts';
 
 test('a node reminds a client of the leader at most every 50 ticks, and only if it has notified that client before', (t) => {
   const sent: number[] = [];

@@ -4,13 +4,13 @@
  * client's connection. A tick is the unit of time for a node's timers.
  */
 import test from 'ava';
-import { BatchReader } from '../../src/protocol/batch-reader.js';
-import { op } from '../../src/protocol/command.js';
-import { ownerName } from '../../src/protocol/frames.js';
-import { nodeBounds } from '../../src/replica/bounds.js';
-import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock } from '../protocol/batches.js';
+import { BatchReader } from '../../src/protocol/batch-reader.ts';
+import { op } from '../../src/protocol/command.ts';
+import { ownerName } from '../../src/protocol/frames.ts';
+import { nodeBounds } from '../../src/replica/bounds.ts';
+import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock } from '../protocol/batches.ts';
 
 const actor = 7;
 const owner = ownerName('run', actor, 2);

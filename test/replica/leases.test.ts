@@ -3,11 +3,11 @@
  * have exited. A run is the time from opening a cluster to closing it.
  */
 import test from 'ava';
-import type { BatchWriter } from '../../src/protocol/batch-writer.js';
-import { op } from '../../src/protocol/command.js';
-import { clientFrame, ownerName } from '../../src/protocol/frames.js';
-import { finish } from '../../src/state-machine/work.js';
-import { clientActor, Fleet, type FleetNode } from './fleet.js';
+import type { BatchWriter } from '../../src/protocol/batch-writer.ts';
+import { op } from '../../src/protocol/command.ts';
+import { clientFrame, ownerName } from '../../src/protocol/frames.ts';
+import { finish } from '../../src/state-machine/work.ts';
+import { clientActor, Fleet, type FleetNode } from './fleet.ts';
 
 /** In these tests, one tick is 1 ms. */
 const ttlMs = 50;

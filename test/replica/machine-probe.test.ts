@@ -3,9 +3,9 @@ import { realpathSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import { probeMachine } from '../../src/replica/node/machine-probe.js';
-import { directoryOf } from '../support/directory.js';
-import { hangMs } from '../support/hang.js';
+import { probeMachine } from '../../src/replica/node/machine-probe.ts';
+import { directoryOf } from '../support/directory.ts';
+import { hangMs } from '../support/hang.ts';
 
 const files = {
   'preload.cjs': `

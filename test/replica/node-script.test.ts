@@ -7,9 +7,9 @@ import { chmodSync, chownSync, readdirSync, readFileSync, rmSync, writeFileSync 
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { builtFile } from '../../src/built-file.js';
-import { openScript, writeBytecode } from '../../src/replica/node/node-script.js';
-import { directoryOf } from '../support/directory.js';
+import { builtFile } from '../../src/built-file.ts';
+import { openScript, writeBytecode } from '../../src/replica/node/node-script.ts';
+import { directoryOf } from '../support/directory.ts';
 
 const run = promisify(execFile);
 const quoted = (path: string): string => JSON.stringify(builtFile(path));

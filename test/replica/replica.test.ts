@@ -7,10 +7,10 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { op } from '../../src/protocol/command.js';
-import { noActor } from '../../src/protocol/frames.js';
-import { outcome } from '../../src/protocol/outcome.js';
-import { type Answer, Fleet, type FleetNode } from './fleet.js';
+import { op } from '../../src/protocol/command.ts';
+import { noActor } from '../../src/protocol/frames.ts';
+import { outcome } from '../../src/protocol/outcome.ts';
+import { type Answer, Fleet, type FleetNode } from './fleet.ts';
 
 function follower(fleet: Fleet): FleetNode {
   return fleet.nodes.find((node) => node !== fleet.leader && !node.isDown) as FleetNode;

@@ -4,7 +4,7 @@
  * iteration of its event loop.
  */
 import test from 'ava';
-import { allocateTimeline, RevisionTimeline } from '../../src/replica/node/revision-timeline.js';
+import { allocateTimeline, RevisionTimeline } from '../../src/replica/node/revision-timeline.ts';
 
 test('revisionAt() includes the changes of every loop iteration that had started by that time', (t) => {
   const timeline = new RevisionTimeline(allocateTimeline());

@@ -3,7 +3,7 @@
  * period, the node abandons a snapshot that is too slow to finish in time.
  */
 import test from 'ava';
-import { SavingLimit, savingMsMax, trialMs } from '../../src/replica/node/saving-limit.js';
+import { SavingLimit, savingMsMax, trialMs } from '../../src/replica/node/saving-limit.ts';
 
 /** Returns when a snapshot that needs `neededMs` is abandoned, or `undefined` if it completes. */
 function givenUpAt(neededMs: number, stallsAtMs = Number.POSITIVE_INFINITY): number | undefined {

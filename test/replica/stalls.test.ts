@@ -4,8 +4,8 @@
  * during which a leader may serve reads without contacting its followers.
  */
 import test from 'ava';
-import { Timekeeper } from '../../src/replica/node/timekeeper.js';
-import { Fleet, type FleetNode } from './fleet.js';
+import { Timekeeper } from '../../src/replica/node/timekeeper.ts';
+import { Fleet, type FleetNode } from './fleet.ts';
 
 /** In these tests, one tick is 1 ms. */
 const stallMs = 30;

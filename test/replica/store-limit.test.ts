@@ -5,10 +5,10 @@
  * an idempotency key (`once`).
  */
 import test from 'ava';
-import { StoreLimit } from '../../src/replica/store-limit.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { StoreLimit } from '../../src/replica/store-limit.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
 
 const mebi = 2 ** 20;
 

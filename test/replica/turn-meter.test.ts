@@ -3,7 +3,7 @@
  * for those that write a snapshot.
  */
 import test from 'ava';
-import { TurnMeter } from '../../src/replica/node/turn-meter.js';
+import { TurnMeter } from '../../src/replica/node/turn-meter.ts';
 
 test('turns that write a snapshot are counted separately, each group with its longest turn and its number of long turns', (t) => {
   const meter = new TurnMeter();

@@ -5,7 +5,7 @@
  * command to a custom state machine, have a separate allowance of space.
  */
 import test from 'ava';
-import { UsageMonitor } from '../../src/replica/usage-monitor.js';
+import { UsageMonitor } from '../../src/replica/usage-monitor.ts';
 
 const mebi = 2 ** 20;
 const keysMax = 2 ** 23;

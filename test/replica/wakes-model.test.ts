@@ -5,10 +5,10 @@
  */
 import { equal } from 'node:assert/strict';
 import test from 'ava';
-import { createMemberTable } from '../../src/base/memory/member-table.js';
-import { Prng } from '../../src/base/prng.js';
-import type { Configuration, OutboundMessage } from '../../src/raft/index.js';
-import { Wakes } from '../../src/replica/wakes.js';
+import { createMemberTable } from '../../src/base/memory/member-table.ts';
+import { Prng } from '../../src/base/prng.ts';
+import type { Configuration, OutboundMessage } from '../../src/raft/index.ts';
+import { Wakes } from '../../src/replica/wakes.ts';
 
 const self = { id: 'n1', actor: 1 };
 const followers = [2, 3, 4, 5, 6];

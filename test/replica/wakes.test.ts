@@ -4,9 +4,9 @@
  * the message at the leader's next tick, which is the unit of time for its timers.
  */
 import test from 'ava';
-import { createMemberTable } from '../../src/base/memory/member-table.js';
-import type { OutboundMessage } from '../../src/raft/index.js';
-import { Wakes } from '../../src/replica/wakes.js';
+import { createMemberTable } from '../../src/base/memory/member-table.ts';
+import type { OutboundMessage } from '../../src/raft/index.ts';
+import { Wakes } from '../../src/replica/wakes.ts';
 
 const heartbeat = { kind: 'heartbeat' } as OutboundMessage;
 const append = (byteLength: number) =>

@@ -2,22 +2,22 @@
  * Provides `Watcher`, a test client for one node's watches, which runs without threads or the rest
  * of a replica.
  */
-import type { Frame } from '../../src/actor/mailbox/mailbox.js';
-import { codecs } from '../../src/api/codec.js';
-import type { StoreEntry } from '../../src/api/store.js';
-import { entryAt } from '../../src/client/batches/responses.js';
-import { clientFrame } from '../../src/protocol/frames.js';
-import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
+import type { Frame } from '../../src/actor/mailbox/mailbox.ts';
+import { codecs } from '../../src/api/codec.ts';
+import type { StoreEntry } from '../../src/api/store.ts';
+import { entryAt } from '../../src/client/batches/responses.ts';
+import { clientFrame } from '../../src/protocol/frames.ts';
+import { OrderedChannel } from '../../src/protocol/ordered-channel.ts';
 import {
   encodeRequest,
   type ReportHead,
   readRecords,
   readReportHead,
   type WatchRequest,
-} from '../../src/protocol/watch-message.js';
-import { nodeBounds } from '../../src/replica/bounds.js';
-import { Watches } from '../../src/replica/watches/watches.js';
-import type { StateMachine } from '../../src/state-machine/state-machine.js';
+} from '../../src/protocol/watch-message.ts';
+import { nodeBounds } from '../../src/replica/bounds.ts';
+import { Watches } from '../../src/replica/watches/watches.ts';
+import type { StateMachine } from '../../src/state-machine/state-machine.ts';
 
 export interface Received {
   readonly changes: StoreEntry[];

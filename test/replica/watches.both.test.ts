@@ -5,13 +5,13 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { viewOf } from '../../src/protocol/bytes.js';
-import { clientFrame } from '../../src/protocol/frames.js';
-import { WatchIndex } from '../../src/replica/watches/watch-index.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, set } from '../protocol/batches.js';
-import { soak } from '../support/soak.js';
-import { frameOf, Watcher } from './watcher.js';
+import { viewOf } from '../../src/protocol/bytes.ts';
+import { clientFrame } from '../../src/protocol/frames.ts';
+import { WatchIndex } from '../../src/replica/watches/watch-index.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, set } from '../protocol/batches.ts';
+import { soak } from '../support/soak.ts';
+import { frameOf, Watcher } from './watcher.ts';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const everything = { since: 1, start: '', end: undefined };

@@ -3,13 +3,13 @@
  * back so that a sync does not delay a response. Latencies are measured in virtual time, so they do
  * not depend on the machine.
  */
-import { Prng } from '../../src/base/prng.js';
-import type { BlockingDisk } from '../../src/lab/sim/disk/blocking-disk.js';
-import { World } from '../../src/lab/sim/world.js';
-import { base } from '../mutation/plan.js';
-import { hangMs } from '../support/hang.js';
-import { sized, test, times } from '../support/soak.js';
-import { clientActor, Fleet, type FleetNode } from './fleet.js';
+import { Prng } from '../../src/base/prng.ts';
+import type { BlockingDisk } from '../../src/lab/sim/disk/blocking-disk.ts';
+import { World } from '../../src/lab/sim/world.ts';
+import { base } from '../mutation/plan.ts';
+import { hangMs } from '../support/hang.ts';
+import { sized, test, times } from '../support/soak.ts';
+import { clientActor, Fleet, type FleetNode } from './fleet.ts';
 
 function iterate({ mailbox, replica }: FleetNode, { holdsWrites = false } = {}): void {
   mailbox.drain((frame) => replica.receive(frame));

@@ -12,9 +12,9 @@ import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } fr
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { root } from '../package/project.js';
-import { directoryOf } from '../support/directory.js';
-import { until } from '../support/until.js';
+import { root } from '../package/project.ts';
+import { directoryOf } from '../support/directory.ts';
+import { until } from '../support/until.ts';
 
 const require = createRequire(join(root, 'test/runner/'));
 const { filesOf, testPaths } = require('./groups.js');

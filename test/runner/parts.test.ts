@@ -11,8 +11,8 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
-import { root } from '../package/project.js';
-import { failedSeeds } from '../support/failed-seeds.js';
+import { root } from '../package/project.ts';
+import { failedSeeds } from '../support/failed-seeds.ts';
 
 const require = createRequire(join(root, 'test/runner/'));
 const { filesOf, testPaths } = require('./groups.js');

@@ -9,10 +9,10 @@ import { join, relative } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { root } from '../package/project.js';
-import { directoryOf } from '../support/directory.js';
-import { hangMs } from '../support/hang.js';
-import { until } from '../support/until.js';
+import { root } from '../package/project.ts';
+import { directoryOf } from '../support/directory.ts';
+import { hangMs } from '../support/hang.ts';
+import { until } from '../support/until.ts';
 
 const ava = 'node_modules/ava/entrypoints/cli.mjs';
 // ava refuses to watch in CI.

@@ -16,11 +16,11 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { root } from '../package/project.js';
-import { directoryOf } from '../support/directory.js';
-import { checksumOf } from '../support/rotation.js';
-import { chooseSeeds } from '../support/seeds.js';
-import { fileOf } from './cost-meter.js';
+import { root } from '../package/project.ts';
+import { directoryOf } from '../support/directory.ts';
+import { checksumOf } from '../support/rotation.ts';
+import { chooseSeeds } from '../support/seeds.ts';
+import { fileOf } from './cost-meter.ts';
 
 const require = createRequire(import.meta.url);
 const { checkMode, filesOf, groupOf, writeGroups } = require(join(root, 'test/runner/groups.js'));

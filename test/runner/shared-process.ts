@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { setImmediate } from 'node:timers';
 import test from 'ava';
-import { CostMeter } from './cost-meter.js';
-import './property-seed.js';
+import { CostMeter } from './cost-meter.ts';
+import './property-seed.ts';
 
 const require = createRequire(import.meta.url);
 

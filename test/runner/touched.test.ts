@@ -9,8 +9,8 @@ import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
-import { mutants } from '../mutation/mutants.js';
-import { root } from '../package/project.js';
+import { mutants } from '../mutation/mutants.ts';
+import { root } from '../package/project.ts';
 
 const require = createRequire(join(root, 'test/runner/'));
 const { testPaths } = require('./groups.js');

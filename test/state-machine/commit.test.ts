@@ -5,12 +5,12 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { codecs } from '../../src/api/codec.js';
-import { storedRecord } from '../../src/protocol/once-record.js';
-import { EncodedValue } from '../../src/protocol/value.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock, payloadOf, set } from '../protocol/batches.js';
-import { snapshotOf } from '../protocol/snapshots.js';
+import { codecs } from '../../src/api/codec.ts';
+import { storedRecord } from '../../src/protocol/once-record.ts';
+import { EncodedValue } from '../../src/protocol/value.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock, payloadOf, set } from '../protocol/batches.ts';
+import { snapshotOf } from '../protocol/snapshots.ts';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 

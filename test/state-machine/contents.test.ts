@@ -3,15 +3,15 @@
  * values stored by an earlier release.
  */
 import test from 'ava';
-import { BatchReader } from '../../src/protocol/batch-reader.js';
-import { outcomeName } from '../../src/protocol/outcome.js';
-import { EncodedValue } from '../../src/protocol/value.js';
-import { storeBounds } from '../../src/state-machine/bounds.js';
-import { changeKey, problemWith } from '../../src/state-machine/commands/key-commands.js';
-import { Contents } from '../../src/state-machine/contents.js';
-import { Pages, reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
-import { StoreTime } from '../../src/state-machine/store-time.js';
-import { type Command, del, payloadOf, set } from '../protocol/batches.js';
+import { BatchReader } from '../../src/protocol/batch-reader.ts';
+import { outcomeName } from '../../src/protocol/outcome.ts';
+import { EncodedValue } from '../../src/protocol/value.ts';
+import { storeBounds } from '../../src/state-machine/bounds.ts';
+import { changeKey, problemWith } from '../../src/state-machine/commands/key-commands.ts';
+import { Contents } from '../../src/state-machine/contents.ts';
+import { Pages, reserveStoreMemory } from '../../src/state-machine/memory/memory.ts';
+import { StoreTime } from '../../src/state-machine/store-time.ts';
+import { type Command, del, payloadOf, set } from '../protocol/batches.ts';
 
 function attemptOn(contents: Contents): (command: Command) => string {
   const reader = new BatchReader();

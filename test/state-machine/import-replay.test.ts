@@ -5,11 +5,11 @@
  * imports.
  */
 import test from 'ava';
-import { EncodedValue } from '../../src/protocol/value.js';
-import { MachineHost } from '../../src/state-machine/machine-host.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, type Command, payloadOf, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { EncodedValue } from '../../src/protocol/value.ts';
+import { MachineHost } from '../../src/state-machine/machine-host.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, type Command, payloadOf, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
 
 /** The commands that import `contents` in two parts, and time out after a second. */
 function stepsOf(id: string, contents: Command[] = [set('from', id)]): Command[] {

@@ -2,8 +2,8 @@
  * Provides generators of arbitrary logs for property tests, made of the commands that clients send.
  */
 import * as fc from 'fast-check';
-import { type Batch, type Command, move, register } from '../protocol/batches.js';
-import type { StoreModel } from './model.js';
+import { type Batch, type Command, move, register } from '../protocol/batches.ts';
+import type { StoreModel } from './model.ts';
 
 /** An entry of a log. */
 export interface Entry {

@@ -9,11 +9,11 @@
  * docs/compatibility.md). A "pitfall" is a numbered category of bugs in
  * docs/internals/mutation-tests.md.
  */
-import { Prng } from '../../src/base/prng.js';
-import type { Machine, MachineContext } from '../../src/protocol/custom-machine.js';
-import { EncodedValue, type Value } from '../../src/protocol/value.js';
-import { MachineHost } from '../../src/state-machine/machine-host.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { Prng } from '../../src/base/prng.ts';
+import type { Machine, MachineContext } from '../../src/protocol/custom-machine.ts';
+import { EncodedValue, type Value } from '../../src/protocol/value.ts';
+import { MachineHost } from '../../src/state-machine/machine-host.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
 import {
   type Answer,
   apply,
@@ -25,9 +25,9 @@ import {
   payloadOf,
   register,
   set,
-} from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { soak, test } from '../support/soak.js';
+} from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
+import { soak, test } from '../support/soak.ts';
 
 const limits = { sessionsMax: 2, serialWindowMax: 8 };
 

@@ -3,11 +3,11 @@
  * modify.
  */
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { MachineHost } from '../../src/state-machine/machine-host.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, ask } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { Prng } from '../../src/base/prng.ts';
+import { MachineHost } from '../../src/state-machine/machine-host.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, ask } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
 
 const storeWith = (machine) =>
   new StateMachine({}, { machines: new Map([['', new MachineHost(machine)]]) });

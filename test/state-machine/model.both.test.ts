@@ -5,16 +5,16 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { changesAfter } from '../replica/watcher.js';
-import { withErrorInReport } from '../support/property-report.js';
-import { trials } from '../support/seeds.js';
-import { asWritten, type Entry, keys, logs } from './logs.js';
-import { keysIn, type Row, StoreModel } from './model.js';
-import { type Question, readSpan } from './spans.js';
+import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
+import { changesAfter } from '../replica/watcher.ts';
+import { withErrorInReport } from '../support/property-report.ts';
+import { trials } from '../support/seeds.ts';
+import { asWritten, type Entry, keys, logs } from './logs.ts';
+import { keysIn, type Row, StoreModel } from './model.ts';
+import { type Question, readSpan } from './spans.ts';
 
 const limits = { keysMax: 4, sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 150 };
 

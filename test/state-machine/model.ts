@@ -3,9 +3,9 @@
  * keeps a map for each revision, and the responses that each client has received.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { StoreOptions } from '../../src/replica/boot.js';
-import type { Answer, Batch, Command } from '../protocol/batches.js';
-import { LeaseModel } from './lease-model.js';
+import type { StoreOptions } from '../../src/replica/boot.ts';
+import type { Answer, Batch, Command } from '../protocol/batches.ts';
+import { LeaseModel } from './lease-model.ts';
 
 /** An entry as clients see it. */
 export interface Row {

@@ -4,10 +4,10 @@
  * until their history is compacted, so a move has to skip over them.
  */
 import * as fc from 'fast-check';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
-import { trials } from '../support/seeds.js';
-import { soak, test } from '../support/soak.js';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.ts';
+import { trials } from '../support/seeds.ts';
+import { soak, test } from '../support/soak.ts';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 const nameOf = (at: number): string => String(at).padStart(5, '0');

@@ -5,13 +5,13 @@
  * (see docs/compatibility.md).
  */
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { storeFull } from '../../src/client/failure.js';
-import { onceEnd, onceStart } from '../../src/protocol/once-keys.js';
-import { ResponseReader } from '../../src/protocol/response.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { Prng } from '../../src/base/prng.ts';
+import { storeFull } from '../../src/client/failure.ts';
+import { onceEnd, onceStart } from '../../src/protocol/once-keys.ts';
+import { ResponseReader } from '../../src/protocol/response.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock, del, payloadOf, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
 
 const recordKey = (name: string) => Buffer.concat([onceStart, Buffer.from(name)]);
 const forADay = [-1, 0, 86_400_000];

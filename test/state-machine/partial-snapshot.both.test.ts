@@ -4,15 +4,15 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import type { StoreOptions } from '../../src/replica/boot.js';
-import { sortKeys } from '../../src/state-machine/keys/key-sort.js';
-import { keysOfTable } from '../../src/state-machine/keys/key-table.js';
-import { wholeSnapshotOf } from '../../src/state-machine/snapshot/partial-snapshot.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, type Command, del, set } from '../protocol/batches.js';
-import { snapshotOf } from '../protocol/snapshots.js';
-import { soak } from '../support/soak.js';
+import { bytesOf } from '../../src/protocol/snapshot-format.ts';
+import type { StoreOptions } from '../../src/replica/boot.ts';
+import { sortKeys } from '../../src/state-machine/keys/key-sort.ts';
+import { keysOfTable } from '../../src/state-machine/keys/key-table.ts';
+import { wholeSnapshotOf } from '../../src/state-machine/snapshot/partial-snapshot.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, type Command, del, set } from '../protocol/batches.ts';
+import { snapshotOf } from '../protocol/snapshots.ts';
+import { soak } from '../support/soak.ts';
 
 function store(options: StoreOptions = { historyBytes: 1_000 }) {
   const memory = new SharedArrayBuffer(2 ** 23);

@@ -5,17 +5,17 @@
  * hash of a node's state, which nodes compare to detect divergence.
  */
 import * as fc from 'fast-check';
-import { viewOf } from '../../src/protocol/bytes.js';
-import { EncodedValue } from '../../src/protocol/value.js';
-import { reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
-import { isAbsent, isUnreadable, StoreReader } from '../../src/state-machine/reader.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { finish } from '../../src/state-machine/work.js';
-import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { trials } from '../support/seeds.js';
-import { sized, soak, test } from '../support/soak.js';
-import { logs } from './logs.js';
+import { viewOf } from '../../src/protocol/bytes.ts';
+import { EncodedValue } from '../../src/protocol/value.ts';
+import { reserveStoreMemory } from '../../src/state-machine/memory/memory.ts';
+import { isAbsent, isUnreadable, StoreReader } from '../../src/state-machine/reader.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { finish } from '../../src/state-machine/work.ts';
+import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
+import { trials } from '../support/seeds.ts';
+import { sized, soak, test } from '../support/soak.ts';
+import { logs } from './logs.ts';
 
 const count = 6_000;
 const stepsMax = 50;

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { anyRevision } from '../../src/protocol/command.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, type Command, del, set } from '../protocol/batches.js';
-import { snapshotOf } from '../protocol/snapshots.js';
-import { withErrorInReport } from '../support/property-report.js';
+import { anyRevision } from '../../src/protocol/command.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, type Command, del, set } from '../protocol/batches.ts';
+import { snapshotOf } from '../protocol/snapshots.ts';
+import { withErrorInReport } from '../support/property-report.ts';
 
 test('the fast and general paths of set give the same responses and state, even at the limits', async (t) => {
   const step = fc.record({

@@ -6,13 +6,13 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { BatchReader } from '../../src/protocol/batch-reader.js';
-import { commandFlag } from '../../src/protocol/command.js';
-import { currentRules } from '../../src/state-machine/settings.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { trials } from '../support/seeds.js';
+import { BatchReader } from '../../src/protocol/batch-reader.ts';
+import { commandFlag } from '../../src/protocol/command.ts';
+import { currentRules } from '../../src/state-machine/settings.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
+import { trials } from '../support/seeds.ts';
 
 const commit = (reserveBytes: number | undefined, ...parts) => {
   const args = reserveBytes === undefined ? [parts.length] : [parts.length, reserveBytes];

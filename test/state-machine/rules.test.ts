@@ -10,12 +10,12 @@
  */
 import { createHash } from 'node:crypto';
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { commandFlag, firstFlagsOffset, op } from '../../src/protocol/command.js';
-import { storeBounds } from '../../src/state-machine/bounds.js';
-import { currentRules } from '../../src/state-machine/settings.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, type Command, clock, del, move, payloadOf, set } from '../protocol/batches.js';
+import { Prng } from '../../src/base/prng.ts';
+import { commandFlag, firstFlagsOffset, op } from '../../src/protocol/command.ts';
+import { storeBounds } from '../../src/state-machine/bounds.ts';
+import { currentRules } from '../../src/state-machine/settings.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, type Command, clock, del, move, payloadOf, set } from '../protocol/batches.ts';
 
 const limits = { sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 400, keysMax: 6 };
 /** Computed by release 0.2.0. */

@@ -6,12 +6,12 @@
  * version of the on-disk layout (see docs/compatibility.md).
  */
 import test from 'ava';
-import { MachineHost } from '../../src/state-machine/machine-host.js';
-import { currentRules } from '../../src/state-machine/settings.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { finish } from '../../src/state-machine/work.js';
-import { apply, clock, payloadOf, register, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { MachineHost } from '../../src/state-machine/machine-host.ts';
+import { currentRules } from '../../src/state-machine/settings.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { finish } from '../../src/state-machine/work.ts';
+import { apply, clock, payloadOf, register, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
 
 const settings = (given: object) => ({
   commands: [{ ...clock('run'), value: { rules: 4, machines: [], ...given } }],

@@ -3,11 +3,11 @@
  * header, when the snapshot arrives in parts of any size.
  */
 import test from 'ava';
-import { valuePieces } from '../../src/protocol/snapshot-format.js';
+import { valuePieces } from '../../src/protocol/snapshot-format.ts';
 import {
   membershipIn,
   withoutMembership,
-} from '../../src/state-machine/snapshot/snapshot-header.js';
+} from '../../src/state-machine/snapshot/snapshot-header.ts';
 
 const header = { version: 8, sessions: 0, lastClientId: 3, term: 2 };
 const voters = Array.from({ length: 9 }, (_, at) => `${at}`.padEnd(64, 'ü'));

@@ -6,13 +6,13 @@
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { isRaftError } from '../../src/base/errors.js';
-import { batchField } from '../../src/protocol/command.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, ask, type Batch, del, payloadOf, register, set } from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { changesAfter } from '../replica/watcher.js';
-import { soak, test } from '../support/soak.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { batchField } from '../../src/protocol/command.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, ask, type Batch, del, payloadOf, register, set } from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
+import { changesAfter } from '../replica/watcher.ts';
+import { soak, test } from '../support/soak.ts';
 
 function outcomes(machine: StateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);

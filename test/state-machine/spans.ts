@@ -1,10 +1,10 @@
 /** Provides `readSpan()`, which reads a range of keys from a state machine as a client does. */
 
-import { codecs } from '../../src/api/codec.js';
-import { entriesOf } from '../../src/client/batches/responses.js';
-import { commandFlag } from '../../src/protocol/command.js';
-import type { StateMachine } from '../../src/state-machine/state-machine.js';
-import { ask } from '../protocol/batches.js';
+import { codecs } from '../../src/api/codec.ts';
+import { entriesOf } from '../../src/client/batches/responses.ts';
+import { commandFlag } from '../../src/protocol/command.ts';
+import type { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { ask } from '../protocol/batches.ts';
 
 export interface Question {
   readonly key: string;

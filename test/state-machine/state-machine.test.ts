@@ -7,12 +7,12 @@
  * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { isRaftError } from '../../src/base/errors.js';
-import { BatchWriter } from '../../src/protocol/batch-writer.js';
-import type { ByteRange } from '../../src/protocol/bytes.js';
-import { EncodedValue } from '../../src/protocol/value.js';
-import { skipEntry } from '../../src/state-machine/commands/revision-skip.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { BatchWriter } from '../../src/protocol/batch-writer.ts';
+import type { ByteRange } from '../../src/protocol/bytes.ts';
+import { EncodedValue } from '../../src/protocol/value.ts';
+import { skipEntry } from '../../src/state-machine/commands/revision-skip.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
 import {
   apply,
   applyEach,
@@ -26,8 +26,8 @@ import {
   register,
   set,
   stampOf,
-} from '../protocol/batches.js';
-import { restore, snapshotOf } from '../protocol/snapshots.js';
+} from '../protocol/batches.ts';
+import { restore, snapshotOf } from '../protocol/snapshots.ts';
 
 function outcomes(machine: StateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);

@@ -2,12 +2,12 @@
  * Provides `TextRecords`, a wrapper for `Records` with string keys and values. Each write creates a
  * new revision.
  */
-import { viewOf } from '../../src/protocol/bytes.js';
-import { storeBounds } from '../../src/state-machine/bounds.js';
-import type { ByteSource } from '../../src/state-machine/keys/key-table.js';
-import { Records } from '../../src/state-machine/keys/records.js';
-import { valueBytesOf, valueStartOf } from '../../src/state-machine/keys/version.js';
-import { type Address, Pages, reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
+import { viewOf } from '../../src/protocol/bytes.ts';
+import { storeBounds } from '../../src/state-machine/bounds.ts';
+import type { ByteSource } from '../../src/state-machine/keys/key-table.ts';
+import { Records } from '../../src/state-machine/keys/records.ts';
+import { valueBytesOf, valueStartOf } from '../../src/state-machine/keys/version.ts';
+import { type Address, Pages, reserveStoreMemory } from '../../src/state-machine/memory/memory.ts';
 
 export class TextRecords {
   readonly memory: Pages = new Pages(reserveStoreMemory());

@@ -3,10 +3,10 @@
  * up the space. The hint recognizes the keys of job queues, and is estimated from a sample of the
  * keys.
  */
-import { ResponseReader } from '../../src/protocol/response.js';
-import { StateMachine } from '../../src/state-machine/state-machine.js';
-import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
-import { soak, test } from '../support/soak.js';
+import { ResponseReader } from '../../src/protocol/response.ts';
+import { StateMachine } from '../../src/state-machine/state-machine.ts';
+import { apply, clock, del, payloadOf, set } from '../protocol/batches.ts';
+import { soak, test } from '../support/soak.ts';
 
 /** A store filled with groups of keys. Each group is `[keyOf, count, bytes]`. */
 class Filled {

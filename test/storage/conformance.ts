@@ -6,11 +6,11 @@
 
 import test, { type ExecutionContext } from 'ava';
 import * as fc from 'fast-check';
-import type { Storage } from '../../src/storage/index.js';
-import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { trials } from '../support/seeds.js';
-import { sized } from '../support/soak.js';
-import { makeEntry, observe, perform, StorageModel, steps } from './model.js';
+import type { Storage } from '../../src/storage/index.ts';
+import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.ts';
+import { trials } from '../support/seeds.ts';
+import { sized } from '../support/soak.ts';
+import { makeEntry, observe, perform, StorageModel, steps } from './model.ts';
 
 /** The minimum capacity that the storage under test must have. */
 export interface Limits {

@@ -3,15 +3,15 @@
  * must either open with everything that it had synced, or refuse to open and change no file.
  */
 import * as fc from 'fast-check';
-import { isRaftError } from '../../src/base/errors.js';
-import { Prng } from '../../src/base/prng.js';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { verifyLog } from '../../src/storage/wal/log-inspection.js';
-import { seedsOf } from '../support/seeds.js';
-import { sized, test } from '../support/soak.js';
-import { makeEntry, type Observation, observe, perform, StorageModel, steps } from './model.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { verifyLog } from '../../src/storage/wal/log-inspection.ts';
+import { seedsOf } from '../support/seeds.ts';
+import { sized, test } from '../support/soak.ts';
+import { makeEntry, type Observation, observe, perform, StorageModel, steps } from './model.ts';
 
 const directory = '/node';
 const options = {

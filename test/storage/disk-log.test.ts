@@ -3,15 +3,15 @@
  * the segment files that the log is divided into.
  */
 import test from 'ava';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
 import {
   type FileStorageOptions,
   openFileStorage,
   type Storage,
   saveSnapshot,
-} from '../../src/storage/index.js';
-import { segmentPath } from '../../src/storage/wal/wal-segment.js';
-import { makeEntry } from './model.js';
+} from '../../src/storage/index.ts';
+import { segmentPath } from '../../src/storage/wal/wal-segment.ts';
+import { makeEntry } from './model.ts';
 
 const directory = '/node';
 const sizes = { logBytesMax: 2 ** 18, entryBytesMax: 1_024, segmentBytes: 2 ** 14 };

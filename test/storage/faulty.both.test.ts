@@ -9,13 +9,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../src/base/errors.js';
-import { Prng } from '../../src/base/prng.js';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { type DiskFaults, FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { sized, soak, times } from '../support/soak.js';
-import { testConformance } from './conformance.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { Prng } from '../../src/base/prng.ts';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { type DiskFaults, FaultyFileSystem } from '../../src/storage/file-system/faulty.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
+import { sized, soak, times } from '../support/soak.ts';
+import { testConformance } from './conformance.ts';
 import {
   endlessStorage,
   makeEntry,
@@ -25,7 +25,7 @@ import {
   type Step,
   StorageModel,
   steps,
-} from './model.js';
+} from './model.ts';
 
 const options = {
   directory: '/node',

@@ -6,9 +6,9 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
-import { directoryOf } from '../support/directory.js';
-import { needing } from '../support/slow.js';
+import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.ts';
+import { directoryOf } from '../support/directory.ts';
+import { needing } from '../support/slow.ts';
 
 test('makeDirectory() creates missing parents, and succeeds if the directory already exists', (t) => {
   const path = join(directoryOf(t), 'a', 'b', 'c');

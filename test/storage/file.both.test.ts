@@ -11,10 +11,10 @@ import {
   type FileSystem,
   nodeFileSystem,
   type OpenFile,
-} from '../../src/storage/file-system/file-system.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { listSnapshots } from '../../src/storage/snapshot/snapshot-files.js';
-import { testConformance } from './conformance.js';
+} from '../../src/storage/file-system/file-system.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
+import { listSnapshots } from '../../src/storage/snapshot/snapshot-files.ts';
+import { testConformance } from './conformance.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'balsa-file-'));
 let directories = 0;

@@ -5,13 +5,13 @@
  */
 
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
-import type { FileSystem, OpenFile } from '../../src/storage/file-system/file-system.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { makeEntry } from './model.js';
+import { Prng } from '../../src/base/prng.ts';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.ts';
+import type { FileSystem, OpenFile } from '../../src/storage/file-system/file-system.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { makeEntry } from './model.ts';
 
 const mebi = 2 ** 20;
 const segmentBytes = 4_096;

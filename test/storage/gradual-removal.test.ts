@@ -14,8 +14,8 @@ import {
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { GradualRemoval } from '../../src/storage/directory/gradual-removal.js';
-import { directoryOf } from '../support/directory.js';
+import { GradualRemoval } from '../../src/storage/directory/gradual-removal.ts';
+import { directoryOf } from '../support/directory.ts';
 
 const mib = 2 ** 20;
 

@@ -6,16 +6,16 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { isRaftError } from '../../src/base/errors.js';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import type { Identity, MachineNames } from '../../src/storage/descriptions.js';
+import { isRaftError } from '../../src/base/errors.ts';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import type { Identity, MachineNames } from '../../src/storage/descriptions.ts';
 import {
   readIdentity,
   recordStartInIdentity,
   writeIdentity,
-} from '../../src/storage/directory/identity.js';
-import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { directoryOf } from '../support/directory.js';
+} from '../../src/storage/directory/identity.ts';
+import { nodeFileSystem } from '../../src/storage/file-system/file-system.ts';
+import { directoryOf } from '../support/directory.ts';
 
 const none: MachineNames = {};
 const nameless: MachineNames = { '': '' };

@@ -5,19 +5,19 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { directoryIdOf, writeIdentity } from '../../src/storage/directory/identity.js';
-import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
+import { directoryIdOf, writeIdentity } from '../../src/storage/directory/identity.ts';
+import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.ts';
 import {
   inspectLog,
   openFileStorage,
   rebuildDirectory,
   verifyLog,
-} from '../../src/storage/index.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { balsa } from '../cli/balsa.js';
-import { directoryOf } from '../support/directory.js';
-import { soak, test } from '../support/soak.js';
-import { makeEntry } from './model.js';
+} from '../../src/storage/index.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { balsa } from '../cli/balsa.ts';
+import { directoryOf } from '../support/directory.ts';
+import { soak, test } from '../support/soak.ts';
+import { makeEntry } from './model.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 

@@ -9,17 +9,17 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { reserveMemory } from '../../src/base/memory/lazy-memory.js';
+import { reserveMemory } from '../../src/base/memory/lazy-memory.ts';
 import {
   createMemory,
   type MemoryStorageBuffers,
   openMemoryStorage,
   type Storage,
-} from '../../src/storage/index.js';
-import { MemoryStorage } from '../../src/storage/memory/memory-storage.js';
-import { type GrowingBytes, SharedMemory } from '../../src/storage/memory/shared-memory.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { makeEntry, observe, perform, type Step, StorageModel, steps } from './model.js';
+} from '../../src/storage/index.ts';
+import { MemoryStorage } from '../../src/storage/memory/memory-storage.ts';
+import { type GrowingBytes, SharedMemory } from '../../src/storage/memory/shared-memory.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { makeEntry, observe, perform, type Step, StorageModel, steps } from './model.ts';
 
 class FilmedMemory extends SharedMemory {
   pictures: MemoryStorageBuffers[] = [];

@@ -6,11 +6,11 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { createMemory, openMemoryStorage, type StoredPayload } from '../../src/storage/index.js';
-import { boundsLocation } from '../../src/storage/memory/layout.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { testConformance } from './conformance.js';
-import { makeEntry } from './model.js';
+import { createMemory, openMemoryStorage, type StoredPayload } from '../../src/storage/index.ts';
+import { boundsLocation } from '../../src/storage/memory/layout.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { testConformance } from './conformance.ts';
+import { makeEntry } from './model.ts';
 
 testConformance('memory', (limits) => {
   const buffers = createMemory({

@@ -4,9 +4,9 @@
  */
 
 import * as fc from 'fast-check';
-import type { Entry, HardState } from '../../src/raft/message.js';
-import type { Snapshot, Storage, StorageResult } from '../../src/storage/index.js';
-import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
+import type { Entry, HardState } from '../../src/raft/message.ts';
+import type { Snapshot, Storage, StorageResult } from '../../src/storage/index.ts';
+import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.ts';
 
 /** The observable state of a storage, as plain data that can be compared. */
 export interface Observation {

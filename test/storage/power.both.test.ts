@@ -10,13 +10,13 @@
 
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Prng } from '../../src/base/prng.js';
-import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { failedSeeds } from '../support/failed-seeds.js';
-import { propertySeed, seedsOf } from '../support/seeds.js';
-import { times } from '../support/soak.js';
+import { Prng } from '../../src/base/prng.ts';
+import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
+import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.ts';
+import { failedSeeds } from '../support/failed-seeds.ts';
+import { propertySeed, seedsOf } from '../support/seeds.ts';
+import { times } from '../support/soak.ts';
 import {
   endlessStorage,
   makeEntry,
@@ -25,7 +25,7 @@ import {
   type Step,
   StorageModel,
   steps,
-} from './model.js';
+} from './model.ts';
 
 const options = {
   directory: '/node',

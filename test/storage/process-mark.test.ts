@@ -8,7 +8,7 @@ import {
   markOf,
   mayBeAlive,
   readMarkedName,
-} from '../../src/storage/directory/process-mark.js';
+} from '../../src/storage/directory/process-mark.ts';
 
 const [pid = '', started = '', pidSpace = '', boot = '', host = ''] = markOf(process.pid).split(
   '~',

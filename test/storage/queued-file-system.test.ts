@@ -9,15 +9,15 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { draftNames } from '../../src/storage/disk-space.js';
-import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
-import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queued-file-system.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { directoryOf } from '../support/directory.js';
-import { needing } from '../support/slow.js';
-import { makeEntry } from './model.js';
+import { Prng } from '../../src/base/prng.ts';
+import { draftNames } from '../../src/storage/disk-space.ts';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.ts';
+import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queued-file-system.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { directoryOf } from '../support/directory.ts';
+import { needing } from '../support/slow.ts';
+import { makeEntry } from './model.ts';
 
 const sizes = { directoryId: 1, segmentBytes: 65_536, entryBytesMax: 8_192 };
 

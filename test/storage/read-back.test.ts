@@ -4,12 +4,12 @@
  * the log entries that a snapshot covers.
  */
 import test from 'ava';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
-import { openFileStorage, type Storage, saveSnapshot } from '../../src/storage/index.js';
-import { RowReader, recoverState } from '../../src/storage/recovery.js';
-import { verifyLog } from '../../src/storage/wal/log-inspection.js';
-import { segmentPath } from '../../src/storage/wal/wal-segment.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.ts';
+import { openFileStorage, type Storage, saveSnapshot } from '../../src/storage/index.ts';
+import { RowReader, recoverState } from '../../src/storage/recovery.ts';
+import { verifyLog } from '../../src/storage/wal/log-inspection.ts';
+import { segmentPath } from '../../src/storage/wal/wal-segment.ts';
 
 const directory = '/node';
 

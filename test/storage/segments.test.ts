@@ -5,8 +5,8 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { footprint } from '../../src/storage/memory/layout.js';
-import { Segments } from '../../src/storage/memory/segments.js';
+import { footprint } from '../../src/storage/memory/layout.ts';
+import { Segments } from '../../src/storage/memory/segments.ts';
 
 const segmentBytes = 64;
 const logBytes = 6 * segmentBytes;

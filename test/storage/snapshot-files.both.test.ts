@@ -7,12 +7,12 @@
 import { mock } from 'node:test';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { openFileStorage, type Storage, verifyLog } from '../../src/storage/index.js';
-import { snapshotPath } from '../../src/storage/snapshot/snapshot-files.js';
-import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { times } from '../support/soak.js';
-import { makeEntry } from './model.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { openFileStorage, type Storage, verifyLog } from '../../src/storage/index.ts';
+import { snapshotPath } from '../../src/storage/snapshot/snapshot-files.ts';
+import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.ts';
+import { times } from '../support/soak.ts';
+import { makeEntry } from './model.ts';
 
 const options = {
   directory: '/node',

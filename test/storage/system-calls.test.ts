@@ -8,10 +8,10 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { openFileStorage } from '../../src/storage/index.js';
-import { saveSnapshot } from '../../src/storage/storage.js';
-import { makeEntry } from './model.js';
+import { nodeFileSystem } from '../../src/storage/file-system/file-system.ts';
+import { openFileStorage } from '../../src/storage/index.ts';
+import { saveSnapshot } from '../../src/storage/storage.ts';
+import { makeEntry } from './model.ts';
 
 const watched = ['openSync', 'writeSync', 'fdatasyncSync', 'fsyncSync', 'renameSync'] as const;
 

@@ -8,18 +8,18 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Prng } from '../../src/base/prng.js';
-import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { openFileStorage, type Storage } from '../../src/storage/index.js';
+import { Prng } from '../../src/base/prng.ts';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.ts';
+import { openFileStorage, type Storage } from '../../src/storage/index.ts';
 import {
   type RecordPosition,
   recordHeaderBytes,
   recordType,
   scanRecords,
   sealRecord,
-} from '../../src/storage/wal/wal-record.js';
-import { segmentHeaderBytes } from '../../src/storage/wal/wal-segment.js';
-import { makeEntry, observe } from './model.js';
+} from '../../src/storage/wal/wal-record.ts';
+import { segmentHeaderBytes } from '../../src/storage/wal/wal-segment.ts';
+import { makeEntry, observe } from './model.ts';
 
 const options = {
   directory: '/node',

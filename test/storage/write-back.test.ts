@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { SegmentMaker } from '../../src/storage/wal/wal-segment.js';
-import { directoryOf } from '../support/directory.js';
+import { nodeFileSystem } from '../../src/storage/file-system/file-system.ts';
+import { SegmentMaker } from '../../src/storage/wal/wal-segment.ts';
+import { directoryOf } from '../support/directory.ts';
 
 const mib = 2 ** 20;
 

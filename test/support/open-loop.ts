@@ -6,10 +6,10 @@
  * The clients work on any store. By default they use the ambient timers, which are virtual under
  * `simulate`.
  */
-import type { Store } from '../../src/api/store.js';
-import type { RaftError } from '../../src/base/errors.js';
-import { type Clock, sleep } from '../../src/base/time/clock.js';
-import { openQueue } from '../../src/features/queue/index.js';
+import type { Store } from '../../src/api/store.ts';
+import type { RaftError } from '../../src/base/errors.ts';
+import { type Clock, sleep } from '../../src/base/time/clock.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
 
 /** One call of an open-loop client. */
 export interface TimedCall {

@@ -4,8 +4,8 @@
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { type Platform, platform } from '../../src/base/runtime/platform.js';
-import type { Lifetime } from './directory.js';
+import { type Platform, platform } from '../../src/base/runtime/platform.ts';
+import type { Lifetime } from './directory.ts';
 
 export function pretend(t: Lifetime, facts: Partial<Platform>): void {
   const real = { ...platform };

@@ -10,8 +10,8 @@
  * failed seeds and a few new seeds of the generated programs.
  */
 import { createRequire } from 'node:module';
-import { failedSeeds, type Program } from './failed-seeds.js';
-import { rotation } from './rotation.js';
+import { failedSeeds, type Program } from './failed-seeds.ts';
+import { rotation } from './rotation.ts';
 
 export type Depth = 'quick' | 'failed' | 'rotating' | 'full';
 

@@ -3,8 +3,8 @@
  * values, so that small tests reach them.
  */
 import test from 'ava';
-import { Prng } from '../../src/base/prng.js';
-import { drawLimits, type SmallValues } from './small-limits.js';
+import { Prng } from '../../src/base/prng.ts';
+import { drawLimits, type SmallValues } from './small-limits.ts';
 
 const defaults = { pageKeys: 1_000, windowBytes: 65_536 };
 const small: SmallValues<typeof defaults> = { pageKeys: [1, 2], windowBytes: [64] };

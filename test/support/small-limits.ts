@@ -2,15 +2,15 @@
  * Provides tiny values for internal limits, chosen by a seed, so that small tests reach those
  * limits.
  */
-import type { Store } from '../../src/api/store.js';
-import { Prng } from '../../src/base/prng.js';
-import type { CacheLimits } from '../../src/features/cache/limits.js';
-import { type QueueLimits, queueLimits } from '../../src/features/queue/limits.js';
-import { queueOf } from '../../src/features/queue/open.js';
-import type { Queue, QueueOptions } from '../../src/features/queue/types/index.js';
-import type { SimBounds } from '../../src/lab/sim/bounds.js';
-import { drawBounds, withoutBound } from '../../src/lab/sim/swarm/bound-swarm.js';
-import { drawLimits, type SmallValues } from '../../src/lab/sim/swarm/draw-limits.js';
+import type { Store } from '../../src/api/store.ts';
+import { Prng } from '../../src/base/prng.ts';
+import type { CacheLimits } from '../../src/features/cache/limits.ts';
+import { type QueueLimits, queueLimits } from '../../src/features/queue/limits.ts';
+import { queueOf } from '../../src/features/queue/open.ts';
+import type { Queue, QueueOptions } from '../../src/features/queue/types/index.ts';
+import type { SimBounds } from '../../src/lab/sim/bounds.ts';
+import { drawBounds, withoutBound } from '../../src/lab/sim/swarm/bound-swarm.ts';
+import { drawLimits, type SmallValues } from '../../src/lab/sim/swarm/draw-limits.ts';
 
 export { drawLimits, type SmallValues };
 

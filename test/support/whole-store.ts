@@ -2,10 +2,10 @@
  * Reads and empties a whole store, including the records of queues, caches and adapters, which
  * `store.count()` and `store.delete({ prefix: '' })` skip.
  */
-import type { Store } from '../../src/api/store.js';
-import { allRanges } from '../../src/cli/commands/store/all-keys.js';
+import type { Store } from '../../src/api/store.ts';
+import { allRanges } from '../../src/cli/commands/store/all-keys.ts';
 
-export { allEntries, allRanges, countAll } from '../../src/cli/commands/store/all-keys.js';
+export { allEntries, allRanges, countAll } from '../../src/cli/commands/store/all-keys.ts';
 
 export async function* allKeys(store: Store): AsyncGenerator<string> {
   for (const range of allRanges) yield* store.keys(range);

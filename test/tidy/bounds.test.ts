@@ -7,18 +7,18 @@
 
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { clientBounds } from '../../src/client/bounds.js';
-import { etcdLimits } from '../../src/etcd/limits.js';
-import { cacheLimits } from '../../src/features/cache/limits.js';
-import { queueLimits } from '../../src/features/queue/limits.js';
-import { simBounds } from '../../src/lab/sim/bounds.js';
-import { smallBounds } from '../../src/lab/sim/swarm/bound-swarm.js';
-import { nodeBounds } from '../../src/replica/bounds.js';
-import { gatewayLimits } from '../../src/sharing/gateway/bounds.js';
-import { storageLimits } from '../../src/storage/bounds.js';
-import { smallCacheLimits, smallQueueLimits } from '../support/small-limits.js';
-import { database, fixed, promised } from './bounds.js';
-import { readSources } from './source.js';
+import { clientBounds } from '../../src/client/bounds.ts';
+import { etcdLimits } from '../../src/etcd/limits.ts';
+import { cacheLimits } from '../../src/features/cache/limits.ts';
+import { queueLimits } from '../../src/features/queue/limits.ts';
+import { simBounds } from '../../src/lab/sim/bounds.ts';
+import { smallBounds } from '../../src/lab/sim/swarm/bound-swarm.ts';
+import { nodeBounds } from '../../src/replica/bounds.ts';
+import { gatewayLimits } from '../../src/sharing/gateway/bounds.ts';
+import { storageLimits } from '../../src/storage/bounds.ts';
+import { smallCacheLimits, smallQueueLimits } from '../support/small-limits.ts';
+import { database, fixed, promised } from './bounds.ts';
+import { readSources } from './source.ts';
 
 const root = new URL('../../../', import.meta.url);
 const lines = ['limits.md', 'etcd/differences.md', 'edge-cases/etcd.md'].flatMap((name) =>

@@ -1,6 +1,6 @@
 /** Prints how many lines of code each module has, without blank lines, comments and tests. */
 
-import { readSources } from './source.js';
+import { readSources } from './source.ts';
 
 /** The parts of the project. A path belongs to the first part that fits. */
 const parts = [

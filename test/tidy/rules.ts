@@ -3,7 +3,7 @@
  * its violations, with their location and a remedy.
  */
 
-import { importsOf, lineAt, resolveImport, type SourceFile } from './source.js';
+import { importsOf, lineAt, resolveImport, type SourceFile } from './source.ts';
 
 export type Rule = (file: SourceFile) => string[];
 

@@ -1,5 +1,5 @@
 /** Defines which modules may import which. Update it when the design changes. */
-import type { ImportTable } from './rules.js';
+import type { ImportTable } from './rules.ts';
 
 const leaves = [
   'built-file',

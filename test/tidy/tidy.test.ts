@@ -9,9 +9,9 @@
  */
 
 import test from 'ava';
-import * as rules from './rules.js';
-import { importsOf, parseSource, readSources, type SourceFile } from './source.js';
-import { importTable } from './tables.js';
+import * as rules from './rules.ts';
+import { importsOf, parseSource, readSources, type SourceFile } from './source.ts';
+import { importTable } from './tables.ts';
 
 /** The files that may use real clocks and timers directly. */
 const ownClocks = [

@@ -5,13 +5,13 @@
 import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
-import type { Json } from '../../src/lab/check/json.js';
-import { webPage } from '../../src/lab/check/page/web-page.js';
-import type { PageData } from '../../src/lab/recording/live.js';
-import type { Recording } from '../../src/lab/recording/recording.js';
-import { needing } from '../support/slow.js';
-import { soak } from '../support/soak.js';
-import { executablePath } from './executable.js';
+import type { Json } from '../../src/lab/check/json.ts';
+import { webPage } from '../../src/lab/check/page/web-page.ts';
+import type { PageData } from '../../src/lab/recording/live.ts';
+import type { Recording } from '../../src/lab/recording/recording.ts';
+import { needing } from '../support/slow.ts';
+import { soak } from '../support/soak.ts';
+import { executablePath } from './executable.ts';
 
 /** Declares a browser test, which is skipped if Chromium is not installed. */
 export const withBrowser: typeof test.serial.skip = needing(existsSync(executablePath));

@@ -4,8 +4,8 @@
  * slider that rewinds the view to an earlier moment.
  */
 import type { Locator, Page } from 'playwright-core';
-import { pageOfFile, withBrowser } from './browser.js';
-import { openLive, press, run } from './live-page.js';
+import { pageOfFile, withBrowser } from './browser.ts';
+import { openLive, press, run } from './live-page.ts';
 
 const open = pageOfFile();
 const small = { cluster: { size: 3, threads: 0 } };

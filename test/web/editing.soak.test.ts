@@ -5,12 +5,12 @@
 import { Readable } from 'node:stream';
 import type { ExecutionContext } from 'ava';
 import type { BrowserContextOptions, Page } from 'playwright-core';
-import { openCache } from '../../src/features/cache/index.js';
-import { openQueue } from '../../src/features/queue/index.js';
-import { type Cluster, createCluster } from '../../src/index.js';
-import { type DashboardOptions, dashboard } from '../../src/lab/live/index.js';
-import { until } from '../support/until.js';
-import { pageOfFile, withBrowser } from './browser.js';
+import { openCache } from '../../src/features/cache/index.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { type Cluster, createCluster } from '../../src/index.ts';
+import { type DashboardOptions, dashboard } from '../../src/lab/live/index.ts';
+import { until } from '../support/until.ts';
+import { pageOfFile, withBrowser } from './browser.ts';
 
 const open = pageOfFile();
 const hourMs = 3_600_000;

@@ -5,9 +5,9 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { failureOf } from '../lab/test/programs.js';
-import { directoryOf } from '../support/directory.js';
-import { pageOfFile, withBrowser } from './browser.js';
+import { failureOf } from '../lab/test/programs.ts';
+import { directoryOf } from '../support/directory.ts';
+import { pageOfFile, withBrowser } from './browser.ts';
 
 const open = pageOfFile();
 

@@ -2,9 +2,9 @@
  * Tests in a browser that the dashboard shows the progress of a write made in its console, and the
  * votes of an election.
  */
-import { allVoting } from '../../src/lab/recording/members.js';
-import { pageOfFile, scrubTo, showRecording, withBrowser } from './browser.js';
-import { openLive, press, run } from './live-page.js';
+import { allVoting } from '../../src/lab/recording/members.ts';
+import { pageOfFile, scrubTo, showRecording, withBrowser } from './browser.ts';
+import { openLive, press, run } from './live-page.ts';
 
 const open = pageOfFile();
 

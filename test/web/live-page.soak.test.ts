@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Locator, Page } from 'playwright-core';
-import { createCluster } from '../../src/index.js';
-import { dashboard } from '../../src/lab/live/index.js';
-import { lineWith, start } from '../cli/balsa.js';
-import { steadyCluster } from '../lab/live/steady-cluster.js';
-import { directoryOf } from '../support/directory.js';
-import { until } from '../support/until.js';
-import { pageOfFile, withBrowser } from './browser.js';
-import { openLive, press } from './live-page.js';
+import { createCluster } from '../../src/index.ts';
+import { dashboard } from '../../src/lab/live/index.ts';
+import { lineWith, start } from '../cli/balsa.ts';
+import { steadyCluster } from '../lab/live/steady-cluster.ts';
+import { directoryOf } from '../support/directory.ts';
+import { until } from '../support/until.ts';
+import { pageOfFile, withBrowser } from './browser.ts';
+import { openLive, press } from './live-page.ts';
 
 const open = pageOfFile();
 

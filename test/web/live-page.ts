@@ -1,10 +1,10 @@
 /** Opens the dashboard of a live cluster in a browser, and operates it. */
 import type { ExecutionContext } from 'ava';
 import type { BrowserContextOptions, Page } from 'playwright-core';
-import type { Cluster, ClusterOptions } from '../../src/index.js';
-import { dashboard } from '../../src/lab/live/index.js';
-import { steadyCluster } from '../lab/live/steady-cluster.js';
-import type { pageOfFile } from './browser.js';
+import type { Cluster, ClusterOptions } from '../../src/index.ts';
+import { dashboard } from '../../src/lab/live/index.ts';
+import { steadyCluster } from '../lab/live/steady-cluster.ts';
+import type { pageOfFile } from './browser.ts';
 
 /** Returns a cluster with a leader, five nodes by default, and its page. */
 export async function openLive(

@@ -5,8 +5,8 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
-import type { Recording } from '../../src/lab/recording/recording.js';
-import { membersAt, nodeAt, replacement } from '../lab/recording/replacement.js';
+import type { Recording } from '../../src/lab/recording/recording.ts';
+import { membersAt, nodeAt, replacement } from '../lab/recording/replacement.ts';
 import {
   address,
   htmlOf,
@@ -15,8 +15,8 @@ import {
   showRecording,
   soakWithBrowser,
   withBrowser,
-} from './browser.js';
-import { sampleRecording } from './sample-recording.js';
+} from './browser.ts';
+import { sampleRecording } from './sample-recording.ts';
 
 const open = pageOfFile();
 

@@ -11,7 +11,7 @@ import type {
   NodeEvent,
   RecordedEvent,
   Recording,
-} from '../../src/lab/recording/recording.js';
+} from '../../src/lab/recording/recording.ts';
 
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const hopMs = 400;

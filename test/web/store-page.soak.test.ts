@@ -6,13 +6,13 @@
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import type { BrowserContextOptions, Page } from 'playwright-core';
-import { openAsOperator } from '../../src/cluster/shared/operator.js';
-import { openCache } from '../../src/features/cache/index.js';
-import { openQueue } from '../../src/features/queue/index.js';
-import { lineWith, start } from '../cli/balsa.js';
-import { kill, placeOf, runningCluster, startSharing } from '../cli/running/running.js';
-import { until } from '../support/until.js';
-import { pageOfFile, withBrowser } from './browser.js';
+import { openAsOperator } from '../../src/cluster/shared/operator.ts';
+import { openCache } from '../../src/features/cache/index.ts';
+import { openQueue } from '../../src/features/queue/index.ts';
+import { lineWith, start } from '../cli/balsa.ts';
+import { kill, placeOf, runningCluster, startSharing } from '../cli/running/running.ts';
+import { until } from '../support/until.ts';
+import { pageOfFile, withBrowser } from './browser.ts';
 
 const open = pageOfFile();
 const markup = '<img id="picture" src=x onerror="throw 1">';

@@ -8,10 +8,10 @@
  */
 import { mkdirSync } from 'node:fs';
 import { chromium, type Page } from 'playwright-core';
-import { type Cluster, createCluster } from '../../src/index.js';
-import { dashboard } from '../../src/lab/live/index.js';
-import { executablePath } from './executable.js';
-import { takeStorePicture } from './store-picture.js';
+import { type Cluster, createCluster } from '../../src/index.ts';
+import { dashboard } from '../../src/lab/live/index.ts';
+import { executablePath } from './executable.ts';
+import { takeStorePicture } from './store-picture.ts';
 
 const directory = 'docs/images';
 const hopMs = 1_000;

@@ -4,9 +4,9 @@
  * queries (`query`) as POST requests. `src/lab/recording/live.ts` defines the protocol.
  */
 
-import type { Order, OrderResult } from '../../src/lab/recording/live.js';
-import type { RecordedEvent } from '../../src/lab/recording/recording.js';
-import type { Part, Reply, StoreQueries } from '../../src/lab/recording/store-view.js';
+import type { Order, OrderResult } from '../../src/lab/recording/live.ts';
+import type { RecordedEvent } from '../../src/lab/recording/recording.ts';
+import type { Part, Reply, StoreQueries } from '../../src/lab/recording/store-view.ts';
 
 export interface ConnectionListeners {
   /**

@@ -4,15 +4,15 @@
  * each. Every click becomes an `Order`, a command that the page sends to the server.
  */
 
-import { entriesText, leadersOf } from '../../src/lab/recording/headline.js';
-import type { Order } from '../../src/lab/recording/live.js';
-import { conditionOf } from '../../src/lab/recording/members.js';
-import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { counted } from '../shared/words.js';
-import { element, make, makeButton, onClick, setText } from './elements.js';
-import type { Choice } from './ring.js';
-import { pair } from './ring-shape.js';
+import { entriesText, leadersOf } from '../../src/lab/recording/headline.ts';
+import type { Order } from '../../src/lab/recording/live.ts';
+import { conditionOf } from '../../src/lab/recording/members.ts';
+import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.ts';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { counted } from '../shared/words.ts';
+import { element, make, makeButton, onClick, setText } from './elements.ts';
+import type { Choice } from './ring.ts';
+import { pair } from './ring-shape.ts';
 
 export interface ControlListeners {
   readonly order: (order: Order) => void;

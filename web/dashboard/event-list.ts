@@ -3,9 +3,9 @@
  * elections and faults, as sentences in chronological order. It scrolls to keep the current event
  * in view, unless the user has scrolled away. Clicking an event seeks playback to its time.
  */
-import { momentText } from '../../src/lab/recording/times.js';
-import { element, make, makeButton } from './elements.js';
-import type { NotableEvent, RecordingSummary } from './recording-summary.js';
+import { momentText } from '../../src/lab/recording/times.ts';
+import { element, make, makeButton } from './elements.ts';
+import type { NotableEvent, RecordingSummary } from './recording-summary.ts';
 
 /** The maximum number of events in the list. */
 const linesMax = 300;

@@ -4,10 +4,10 @@
  * cluster view to that moment. `lanesOf` computes the rows from the recording.
  */
 
-import { type LaneRow, type Lanes, lanesOf } from '../../src/lab/recording/lanes.js';
-import type { RecordedEvent } from '../../src/lab/recording/recording.js';
-import { momentText } from '../../src/lab/recording/times.js';
-import { element, make, makeButton, setText } from './elements.js';
+import { type LaneRow, type Lanes, lanesOf } from '../../src/lab/recording/lanes.ts';
+import type { RecordedEvent } from '../../src/lab/recording/recording.ts';
+import { momentText } from '../../src/lab/recording/times.ts';
+import { element, make, makeButton, setText } from './elements.ts';
 
 /**
  * The number of rows shown initially, counted from the end. "Show earlier rows" adds this many

@@ -3,9 +3,9 @@
  * in a circle: the links and their faults, individual messages or aggregate traffic on them, and
  * the line that a user drags to cut links. A new `LinkPainter` is created for each animation frame.
  */
-import type { Scene } from '../../src/lab/recording/scene.js';
-import type { Brush } from '../shared/brush.js';
-import { between, type Point, pair, type RingLane, type RingShape } from './ring-shape.js';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import type { Brush } from '../shared/brush.ts';
+import { between, type Point, pair, type RingLane, type RingShape } from './ring-shape.ts';
 
 export type SentMessage = Scene['messages'][number];
 

@@ -3,10 +3,10 @@
  * and p99 latency. A vertical line marks the moment that the page is showing.
  */
 import uPlot from 'uplot';
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { durationText, exactDurationText } from '../../src/lab/recording/times.js';
-import { element, setText } from './elements.js';
-import type { RecordingSummary } from './recording-summary.js';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { durationText, exactDurationText } from '../../src/lab/recording/times.ts';
+import { element, setText } from './elements.ts';
+import type { RecordingSummary } from './recording-summary.ts';
 
 /** How often the time axis of a live cluster is extended, even without new load samples. */
 const growEveryMs = 500;

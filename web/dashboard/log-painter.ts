@@ -8,11 +8,11 @@
  * keeps a column of its own when newer entries would push it out.
  */
 
-import { leadersOf } from '../../src/lab/recording/headline.js';
-import type { EntryId, LogEntry, LogEvent } from '../../src/lab/recording/recording.js';
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { endOf } from '../../src/lab/recording/steady-logs.js';
-import type { Brush } from '../shared/brush.js';
+import { leadersOf } from '../../src/lab/recording/headline.ts';
+import type { EntryId, LogEntry, LogEvent } from '../../src/lab/recording/recording.ts';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { endOf } from '../../src/lab/recording/steady-logs.ts';
+import type { Brush } from '../shared/brush.ts';
 
 /** Sizes in pixels. Cells are widened to fill the available space. */
 const cellWidthMin = 86;

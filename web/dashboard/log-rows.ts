@@ -4,13 +4,13 @@
  * a column. `LogPainter` draws the logs; this class manages the table and the hover text.
  */
 
-import { conditionOf, membershipStatusOf } from '../../src/lab/recording/members.js';
-import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { holdersOf } from '../../src/lab/recording/write-progress.js';
-import { element, make, setText } from './elements.js';
-import { LogPainter } from './log-painter.js';
-import { Surface } from './surface.js';
+import { conditionOf, membershipStatusOf } from '../../src/lab/recording/members.ts';
+import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.ts';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { holdersOf } from '../../src/lab/recording/write-progress.ts';
+import { element, make, setText } from './elements.ts';
+import { LogPainter } from './log-painter.ts';
+import { Surface } from './surface.ts';
 
 /** Heights in pixels. They must match those of the table in `page.css`. */
 const headHeight = 22;

@@ -4,12 +4,12 @@
  * server.
  */
 
-import type { Order, OrderResult } from '../../src/lab/recording/live.js';
-import { jointExplained, membershipStatusOf } from '../../src/lab/recording/members.js';
-import type { MembersEvent } from '../../src/lab/recording/recording.js';
-import { majorityOf } from '../../src/raft/quorum.js';
-import { element, make, onClick, setText } from './elements.js';
-import type { Choice } from './ring.js';
+import type { Order, OrderResult } from '../../src/lab/recording/live.ts';
+import { jointExplained, membershipStatusOf } from '../../src/lab/recording/members.ts';
+import type { MembersEvent } from '../../src/lab/recording/recording.ts';
+import { majorityOf } from '../../src/raft/quorum.ts';
+import { element, make, onClick, setText } from './elements.ts';
+import type { Choice } from './ring.ts';
 
 const verbs = { promote: 'Promote', replace: 'Replace', remove: 'Remove' } as const;
 type NodeChange = keyof typeof verbs;

@@ -10,7 +10,7 @@
  * (`Order`). A live page also has a second view for the store's data, `StorePage`.
  */
 
-import { confirmationFor } from '../../src/lab/recording/fault-confirmation.js';
+import { confirmationFor } from '../../src/lab/recording/fault-confirmation.ts';
 import {
   headline,
   leadersOf,
@@ -18,33 +18,33 @@ import {
   rolesExplained,
   subline,
   termExplained,
-} from '../../src/lab/recording/headline.js';
-import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
-import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
-import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.js';
-import { Projector, type Scene } from '../../src/lab/recording/scene.js';
-import { steadyLogs } from '../../src/lab/recording/steady-logs.js';
-import { momentText } from '../../src/lab/recording/times.js';
-import { ServerConnection } from './connection.js';
-import { ControlPanel } from './controls.js';
-import { element, make, setText } from './elements.js';
-import { EventList } from './event-list.js';
-import { LaneTable, laneDecimals } from './lane-table.js';
-import { LoadCharts } from './load-charts.js';
-import { LogRows } from './log-rows.js';
-import { MemberPanel } from './member-panel.js';
-import { Playhead } from './playhead.js';
-import { Prompt } from './prompt.js';
-import { readRecording, saveRecording } from './recording-file.js';
-import { RecordingSummary } from './recording-summary.js';
-import { type Choice, Ring } from './ring.js';
-import { ignoreRepeatedClicks } from './single-click.js';
-import { SpeedSlider } from './speed-slider.js';
-import { StatusLine } from './status-line.js';
-import { StorePage } from './store/store-page.js';
-import { TimelineStrip } from './timeline-strip.js';
-import { VerdictLine } from './verdict-line.js';
-import { showWrite } from './write-line.js';
+} from '../../src/lab/recording/headline.ts';
+import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.ts';
+import { jointExplained, learnerExplained } from '../../src/lab/recording/members.ts';
+import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.ts';
+import { Projector, type Scene } from '../../src/lab/recording/scene.ts';
+import { steadyLogs } from '../../src/lab/recording/steady-logs.ts';
+import { momentText } from '../../src/lab/recording/times.ts';
+import { ServerConnection } from './connection.ts';
+import { ControlPanel } from './controls.ts';
+import { element, make, setText } from './elements.ts';
+import { EventList } from './event-list.ts';
+import { LaneTable, laneDecimals } from './lane-table.ts';
+import { LoadCharts } from './load-charts.ts';
+import { LogRows } from './log-rows.ts';
+import { MemberPanel } from './member-panel.ts';
+import { Playhead } from './playhead.ts';
+import { Prompt } from './prompt.ts';
+import { readRecording, saveRecording } from './recording-file.ts';
+import { RecordingSummary } from './recording-summary.ts';
+import { type Choice, Ring } from './ring.ts';
+import { ignoreRepeatedClicks } from './single-click.ts';
+import { SpeedSlider } from './speed-slider.ts';
+import { StatusLine } from './status-line.ts';
+import { StorePage } from './store/store-page.ts';
+import { TimelineStrip } from './timeline-strip.ts';
+import { VerdictLine } from './verdict-line.ts';
+import { showWrite } from './write-line.ts';
 
 /**
  * For a live cluster, the page keeps the last five minutes of events, plus up to one more minute.

@@ -3,8 +3,8 @@
  * node or to a selected one, and the result is appended to a transcript. The arrow keys recall
  * earlier commands.
  */
-import type { Order, OrderResult } from '../../src/lab/recording/live.js';
-import { element, make } from './elements.js';
+import type { Order, OrderResult } from '../../src/lab/recording/live.ts';
+import { element, make } from './elements.ts';
 
 /** The number of commands that the transcript keeps, each with its result. */
 const transcriptMax = 100;

@@ -3,8 +3,8 @@
  * page with the events embedded, and can be opened from such a page or from plain JSON.
  */
 
-import type { PageData } from '../../src/lab/recording/live.js';
-import type { RecordedEvent, Recording } from '../../src/lab/recording/recording.js';
+import type { PageData } from '../../src/lab/recording/live.ts';
+import type { RecordedEvent, Recording } from '../../src/lab/recording/recording.ts';
 
 /**
  * The JSON in a saved file: either a page's data or a bare recording. Earlier releases used the

@@ -5,15 +5,15 @@
  * strip, the event list and the load charts are drawn from it.
  */
 
-import { electionText, faultEndText, verdictText } from '../../src/lab/recording/headline.js';
-import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/leader-terms.js';
-import { MemberNarrator } from '../../src/lab/recording/members.js';
+import { electionText, faultEndText, verdictText } from '../../src/lab/recording/headline.ts';
+import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/leader-terms.ts';
+import { MemberNarrator } from '../../src/lab/recording/members.ts';
 import type {
   CallEvent,
   MembersEvent,
   NodeEvent,
   RecordedEvent,
-} from '../../src/lab/recording/recording.js';
+} from '../../src/lab/recording/recording.ts';
 
 /** A time interval. */
 interface Span {

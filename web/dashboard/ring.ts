@@ -4,21 +4,21 @@
  * click a node or link to select it, or drag a line across links to cut them.
  */
 
-import { rolesExplained } from '../../src/lab/recording/headline.js';
+import { rolesExplained } from '../../src/lab/recording/headline.ts';
 import {
   conditionOf,
   learnerExplained,
   membershipStatusOf,
-} from '../../src/lab/recording/members.js';
-import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { votesFor } from '../../src/lab/recording/votes.js';
-import { counted } from '../shared/words.js';
-import { element, make, setText } from './elements.js';
-import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
-import { type Point, pair, RingShape } from './ring-shape.js';
-import { Surface } from './surface.js';
-import { drawTimers } from './timer-painter.js';
+} from '../../src/lab/recording/members.ts';
+import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.ts';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { votesFor } from '../../src/lab/recording/votes.ts';
+import { counted } from '../shared/words.ts';
+import { element, make, setText } from './elements.ts';
+import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.ts';
+import { type Point, pair, RingShape } from './ring-shape.ts';
+import { Surface } from './surface.ts';
+import { drawTimers } from './timer-painter.ts';
 
 /** The current selection: one node, or the link between two. */
 export type Choice = readonly [string] | readonly [string, string];

@@ -3,8 +3,8 @@
  * button that returns to normal speed. While the page follows a live cluster, it slows down the
  * cluster itself by delaying every message. Otherwise it sets the playback speed of the recording.
  */
-import { exactDurationText } from '../../src/lab/recording/times.js';
-import { element, setText } from './elements.js';
+import { exactDurationText } from '../../src/lab/recording/times.ts';
+import { element, setText } from './elements.ts';
 
 /** The steps for a live cluster: the delay per message in milliseconds. 0 is normal speed. */
 const hops = [2_000, 1_000, 500, 250, 100, 50, 0];

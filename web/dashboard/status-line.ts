@@ -3,8 +3,8 @@
  * why the latest command failed. An error stays until it is dismissed or the user does something
  * else.
  */
-import type { OrderResult } from '../../src/lab/recording/live.js';
-import { element, setText } from './elements.js';
+import type { OrderResult } from '../../src/lab/recording/live.ts';
+import { element, setText } from './elements.ts';
 
 export class StatusLine {
   /** What the commands in progress are doing, oldest first. */

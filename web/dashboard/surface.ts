@@ -3,7 +3,7 @@
  * for the device pixel ratio, and provides a `Brush` with the current light or dark theme's
  * colours.
  */
-import { Brush } from '../shared/brush.js';
+import { Brush } from '../shared/brush.ts';
 
 export class Surface {
   width = 1;

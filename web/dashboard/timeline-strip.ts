@@ -3,10 +3,10 @@
  * bottom it shows the leaders with elections and membership changes, the faults, and the outcomes
  * of client calls.
  */
-import type { Brush } from '../shared/brush.js';
-import { element } from './elements.js';
-import { callsBinMs, type RecordingSummary } from './recording-summary.js';
-import { Surface } from './surface.js';
+import type { Brush } from '../shared/brush.ts';
+import { element } from './elements.ts';
+import { callsBinMs, type RecordingSummary } from './recording-summary.ts';
+import { Surface } from './surface.ts';
 
 /** The positions and heights of the strip's three rows, in pixels from the top. */
 const leaderTop = 2;

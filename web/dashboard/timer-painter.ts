@@ -2,9 +2,9 @@
  * Draws the election timers in the web dashboard's ring of nodes. Each running node other than a
  * leader gets an arc around it, which shrinks as its election timeout approaches.
  */
-import type { Scene } from '../../src/lab/recording/scene.js';
-import type { Brush } from '../shared/brush.js';
-import type { RingShape } from './ring-shape.js';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import type { Brush } from '../shared/brush.ts';
+import type { RingShape } from './ring-shape.ts';
 
 /** In pixels. The arc fits between a node and its selection outline. */
 const arc = { gap: 3.5, width: 4 } as const;

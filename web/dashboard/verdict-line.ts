@@ -3,10 +3,10 @@
  * result before the displayed moment. A check that the user starts covers the present, however, so
  * its result is shown even while the timeline is in the past.
  */
-import { verdictText } from '../../src/lab/recording/headline.js';
-import type { OrderResult } from '../../src/lab/recording/live.js';
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { element, setText } from './elements.js';
+import { verdictText } from '../../src/lab/recording/headline.ts';
+import type { OrderResult } from '../../src/lab/recording/live.ts';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { element, setText } from './elements.ts';
 
 type Verdict = Scene['verdict'];
 

@@ -2,10 +2,10 @@
  * The line below the logs in the web dashboard that follows the latest console write through its
  * steps: appended, replicated, committed and applied.
  */
-import type { Scene } from '../../src/lab/recording/scene.js';
-import { writeSteps } from '../../src/lab/recording/write-progress.js';
-import { element, make, setText } from './elements.js';
-import { escapeInvisible } from './store/figures.js';
+import type { Scene } from '../../src/lab/recording/scene.ts';
+import { writeSteps } from '../../src/lab/recording/write-progress.ts';
+import { element, make, setText } from './elements.ts';
+import { escapeInvisible } from './store/figures.ts';
 
 export function showWrite(scene: Scene): void {
   const steps = writeSteps(scene);

@@ -6,9 +6,9 @@
  * Horizontal "positions" are in the units of the `Timeline`'s axis, not pixels. The chart uses a
  * canvas rather than DOM elements, because every wheel event may redraw ten thousand bars.
  */
-import { Brush } from '../shared/brush.js';
-import { ClusterLanes, laneHeight } from './cluster-lanes.js';
-import type { Bar, Timeline } from './timeline.js';
+import { Brush } from '../shared/brush.ts';
+import { ClusterLanes, laneHeight } from './cluster-lanes.ts';
+import type { Bar, Timeline } from './timeline.ts';
 
 /** Sizes in pixels. */
 const gutterMax = 92;

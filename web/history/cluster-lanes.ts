@@ -3,8 +3,8 @@
  * check. They sit above the clients' operations, on the same time axis: one lane for each node that
  * was leader, showing its terms, and a few lanes for the injected faults.
  */
-import type { Brush } from '../shared/brush.js';
-import { byName, type Timeline } from './timeline.js';
+import type { Brush } from '../shared/brush.ts';
+import { byName, type Timeline } from './timeline.ts';
 
 export const laneHeight = 18;
 /** The number of lanes for faults. Further overlapping faults are named only in the tooltip. */

@@ -3,9 +3,9 @@
  * describes either one client operation and its place in the linearization, or the cluster's leader
  * and faults at one moment.
  */
-import type { PageKey } from '../../src/lab/check/page/page-key.js';
-import { timeText } from '../shared/words.js';
-import type { Bar, Timeline } from './timeline.js';
+import type { PageKey } from '../../src/lab/check/page/page-key.ts';
+import { timeText } from '../shared/words.ts';
+import type { Bar, Timeline } from './timeline.ts';
 
 export interface Detail {
   readonly title: string;

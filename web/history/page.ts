@@ -7,11 +7,11 @@
  * selected key, `chart.ts` draws it, and `detail.ts` builds the tooltips. This file writes the
  * summary and handles pointer and keyboard input.
  */
-import type { PageKey } from '../../src/lab/check/page/page-key.js';
-import { counted } from '../shared/words.js';
-import { Chart, rowHeight } from './chart.js';
-import { clusterDetail, clusterEventsOf, type Detail, operationDetail } from './detail.js';
-import { timelineOf } from './timeline.js';
+import type { PageKey } from '../../src/lab/check/page/page-key.ts';
+import { counted } from '../shared/words.ts';
+import { Chart, rowHeight } from './chart.ts';
+import { clusterDetail, clusterEventsOf, type Detail, operationDetail } from './detail.ts';
+import { timelineOf } from './timeline.ts';
 
 const element = (id: string): HTMLElement => document.getElementById(id) as HTMLElement;
 const { keys } = JSON.parse(element('data').textContent ?? '') as { keys: readonly PageKey[] };

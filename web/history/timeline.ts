@@ -6,7 +6,7 @@
  * The checker supplies only the order of the operations. This file picks a linearization point
  * (`effect`) for each one that lies within its bar and respects that order.
  */
-import type { PageKey, PageOperation } from '../../src/lab/check/page/page-key.js';
+import type { PageKey, PageOperation } from '../../src/lab/check/page/page-key.ts';
 
 /** Maps between times in µs and positions on the axis, which run from 0 to `end`. */
 interface Scale {

@@ -11,20 +11,20 @@ import {
   partialBytesMin,
   raftOptionsOf,
   serialWindowOf,
-} from '../../../src/cluster/node-spec.js';
-import { type ResolvedOptions, withDefaults } from '../../../src/cluster/options.js';
-import { SimClient } from '../../../src/lab/sim/client.js';
-import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import type { BlockingDisk } from '../../../src/lab/sim/disk/blocking-disk.js';
-import type { SimNode } from '../../../src/lab/sim/node.js';
-import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
-import type { Machine } from '../../../src/protocol/custom-machine.js';
-import { failoverCandidate } from '../../../src/replica/failover.js';
-import { memoryBytesMax } from '../../../src/state-machine/memory/memory.js';
-import type { ClusterEvent } from '../../../src/status/event.js';
-import { entriesMaxDefault } from '../../../src/storage/memory/layout.js';
-import { clusterOptionsOf, resendIntervalOf } from '../cluster-options.js';
-import type { Point } from '../point.js';
+} from '../../../src/cluster/node-spec.ts';
+import { type ResolvedOptions, withDefaults } from '../../../src/cluster/options.ts';
+import { SimClient } from '../../../src/lab/sim/client.ts';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.ts';
+import type { BlockingDisk } from '../../../src/lab/sim/disk/blocking-disk.ts';
+import type { SimNode } from '../../../src/lab/sim/node.ts';
+import type { ScenarioOptions } from '../../../src/lab/sim/scenario.ts';
+import type { Machine } from '../../../src/protocol/custom-machine.ts';
+import { failoverCandidate } from '../../../src/replica/failover.ts';
+import { memoryBytesMax } from '../../../src/state-machine/memory/memory.ts';
+import type { ClusterEvent } from '../../../src/status/event.ts';
+import { entriesMaxDefault } from '../../../src/storage/memory/layout.ts';
+import { clusterOptionsOf, resendIntervalOf } from '../cluster-options.ts';
+import type { Point } from '../point.ts';
 
 /**
  * How long a node or client takes to wake up. It is not 0, so a busy node cannot stop the clock.

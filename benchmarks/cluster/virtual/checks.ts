@@ -5,9 +5,9 @@
  * takes no virtual time, and a loop of such calls would never reach the end of its run.
  * `checkVirtualPoint` detects this from the flags, and `instantCallGuard` at run time.
  */
-import { optionError } from '../../../src/base/options/options.js';
-import { latencyBoundsOf } from '../latency-model.js';
-import type { Point } from '../point.js';
+import { optionError } from '../../../src/base/options/options.ts';
+import { latencyBoundsOf } from '../latency-model.ts';
+import type { Point } from '../point.ts';
 
 /**
  * Calls shorter than this count as instant. On real threads, CPU time would dominate their latency.

@@ -3,11 +3,11 @@
  * that a `balsa bench` run uses. This lets the same measuring code run in virtual time. Methods
  * that wait for a condition poll it once per Raft tick on the virtual clock.
  */
-import { RaftError } from '../../../src/base/errors.js';
-import { type Clock, sleep } from '../../../src/base/time/clock.js';
-import { leaderOf } from '../../../src/lab/sim/checks/agreement.js';
-import type { TestedCluster } from '../testbed.js';
-import type { BenchWorld } from './bench-world.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { type Clock, sleep } from '../../../src/base/time/clock.ts';
+import { leaderOf } from '../../../src/lab/sim/checks/agreement.ts';
+import type { TestedCluster } from '../testbed.ts';
+import type { BenchWorld } from './bench-world.ts';
 
 export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
   const { nodes, wiring } = world;

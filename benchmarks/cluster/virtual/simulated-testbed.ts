@@ -7,18 +7,18 @@
  * `user-code.ts` puts a custom workload on the virtual clock. Virtual time advances only inside
  * `Testbed.run`. Each run gets a new testbed, so runs share nothing but the user's modules.
  */
-import { RaftError } from '../../../src/base/errors.js';
-import { type Clock, nextTurn, sleep, systemClock } from '../../../src/base/time/clock.js';
-import { clientsInVirtualTime } from '../../../src/lab/load/clients.js';
-import { importWorkload } from '../../../src/lab/load/custom-workload.js';
-import { loadMachineFactory } from '../../../src/replica/node/machine-module.js';
-import type { Context } from '../../harness/benchmark.js';
-import type { Modules } from '../modules.js';
-import { heartbeatOf, type Point } from '../point.js';
-import type { Testbed } from '../testbed.js';
-import { BenchWorld } from './bench-world.js';
-import { instantCallGuard } from './checks.js';
-import { adaptCluster } from './cluster-adapter.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { type Clock, nextTurn, sleep, systemClock } from '../../../src/base/time/clock.ts';
+import { clientsInVirtualTime } from '../../../src/lab/load/clients.ts';
+import { importWorkload } from '../../../src/lab/load/custom-workload.ts';
+import { loadMachineFactory } from '../../../src/replica/node/machine-module.ts';
+import type { Context } from '../../harness/benchmark.ts';
+import type { Modules } from '../modules.ts';
+import { heartbeatOf, type Point } from '../point.ts';
+import type { Testbed } from '../testbed.ts';
+import { BenchWorld } from './bench-world.ts';
+import { instantCallGuard } from './checks.ts';
+import { adaptCluster } from './cluster-adapter.ts';
 
 /**
  * How often the simulation yields to the event loop, in real milliseconds, so that Ctrl-C works.
@@ -32,7 +32,7 @@ export async function openSimulatedTestbed(
   const { urls } = context;
   const workload = urls.workload ? await importWorkload(urls.workload) : undefined;
   const makeMachine = urls.machine ? await loadMachineFactory(urls.machine) : undefined;
-  const userCode = workload && (await import('./user-code.js'));
+  const userCode = workload && (await import('./user-code.ts'));
   const world = new BenchWorld(point, context.seed, makeMachine);
   const clock = clockOf(world);
   const failure = new AbortController();

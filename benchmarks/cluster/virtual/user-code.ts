@@ -7,19 +7,19 @@
  * modules.
  */
 
-import { optionError } from '../../../src/base/options/options.js';
-import { Prng } from '../../../src/base/prng.js';
-import { assertNodeJs } from '../../../src/base/runtime/engine.js';
-import type { Clock } from '../../../src/base/time/clock.js';
-import { thrownText } from '../../../src/lab/load/thrown-text.js';
-import type { World } from '../../../src/lab/sim/world.js';
+import { optionError } from '../../../src/base/options/options.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { assertNodeJs } from '../../../src/base/runtime/engine.ts';
+import type { Clock } from '../../../src/base/time/clock.ts';
+import { thrownText } from '../../../src/lab/load/thrown-text.ts';
+import type { World } from '../../../src/lab/sim/world.ts';
 import {
   inside,
   installAmbient,
   type SimulationContext,
-} from '../../../src/lab/test/ambient/ambient.js';
-import { assertTimersAreVirtual } from '../../../src/lab/test/ambient/self-check.js';
-import type { Testbed } from '../testbed.js';
+} from '../../../src/lab/test/ambient/ambient.ts';
+import { assertTimersAreVirtual } from '../../../src/lab/test/ambient/self-check.ts';
+import type { Testbed } from '../testbed.ts';
 
 interface Simulation {
   readonly world: World;

@@ -6,17 +6,17 @@
  * balsa's own etcd client on this thread. This file also reads the CPU time of the etcd processes.
  */
 import { readFileSync } from 'node:fs';
-import { openEtcdStore } from '../../../src/etcd/store.js';
-import { type Clients, clientOnThisThread } from '../../../src/lab/load/clients.js';
-import type { LoadSize } from '../../../src/lab/load/load-options.js';
+import { openEtcdStore } from '../../../src/etcd/store.ts';
+import { type Clients, clientOnThisThread } from '../../../src/lab/load/clients.ts';
+import type { LoadSize } from '../../../src/lab/load/load-options.ts';
 import {
   type Verification,
   verifyLoad,
   type WriteRecord,
-} from '../../../src/lab/load/write-record.js';
-import type { Context } from '../benchmark.js';
-import type { EtcdMembers } from './etcd-members.js';
-import { h2load, h2loadKey } from './h2load.js';
+} from '../../../src/lab/load/write-record.ts';
+import type { Context } from '../benchmark.ts';
+import type { EtcdMembers } from './etcd-members.ts';
+import { h2load, h2loadKey } from './h2load.ts';
 
 export interface EtcdVerdict extends Omit<Verification, 'samples'> {
   /** The number of writes that etcd applied, according to its key versions. */

@@ -11,8 +11,8 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { exitText, PeerFailure } from '../peer-failure.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { exitText, PeerFailure } from '../peer-failure.ts';
 
 export interface EtcdMembersOptions {
   /** The number of members. */

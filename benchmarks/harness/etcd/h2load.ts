@@ -10,10 +10,10 @@ import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Clients } from '../../../src/lab/load/clients.js';
-import { countLatency, emptyLatencies } from '../../../src/lab/load/latency.js';
-import { emptyWriteRecord } from '../../../src/lab/load/write-record.js';
-import { PeerFailure } from '../peer-failure.js';
+import type { Clients } from '../../../src/lab/load/clients.ts';
+import { countLatency, emptyLatencies } from '../../../src/lab/load/latency.ts';
+import { emptyWriteRecord } from '../../../src/lab/load/write-record.ts';
+import { PeerFailure } from '../peer-failure.ts';
 
 export interface H2loadOptions {
   /** The directory for the request body and the latency log. */

@@ -1,5 +1,5 @@
 /** The range and the default of each option, from the table that validates it. */
-import { checkOption, type Option } from '../../../src/base/options/options.js';
+import { checkOption, type Option } from '../../../src/base/options/options.ts';
 
 export interface Limits {
   /** What a refusal says after 'expected'. */

@@ -3,9 +3,9 @@
  * the editor. The reference takes them from the option's table, drops them from the description,
  * and reports a docstring whose default is another, or a type that disagrees about `undefined`.
  */
-import { type Member, plainText } from '../types/model.js';
-import type { Limits } from './limits.js';
-import { amountOf, choiceInWords, rangeInWords, valueInWords } from './wording.js';
+import { type Member, plainText } from '../types/model.ts';
+import type { Limits } from './limits.ts';
+import { amountOf, choiceInWords, rangeInWords, valueInWords } from './wording.ts';
 
 export interface OptionRow {
   /** `undefined` if the type says it all. */

@@ -2,8 +2,8 @@
  * The limits of `RaftOptions`. The core imports nothing, so it has no option table. Its defaults
  * are what it fills in, and its ranges are what it says when it refuses a number.
  */
-import { type RaftOptions, resolveOptions } from '../../../src/raft/options.js';
-import type { Limits, LimitTable } from './limits.js';
+import { type RaftOptions, resolveOptions } from '../../../src/raft/options.ts';
+import type { Limits, LimitTable } from './limits.ts';
 
 const sample: RaftOptions = {
   id: 'n1',

@@ -1,45 +1,45 @@
 /** Which table validates which public type. A new type of options gets a row here. */
 
-import { askOptions } from '../../../src/actor/messages/messenger.js';
-import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
-import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
-import { methodOptions } from '../../../src/api/method-options.js';
-import { idempotencyKey, writeName } from '../../../src/api/option-fields.js';
-import type { Option } from '../../../src/base/options/options.js';
-import { onceOptions } from '../../../src/base/runtime/events.js';
-import { waitOptions } from '../../../src/base/time/waiting.js';
-import { connectRequestOption } from '../../../src/client/open-clusters.js';
-import { portOptions } from '../../../src/client/port.js';
-import { exportOptions } from '../../../src/cluster/backups/backup.js';
-import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.js';
-import { crashOptions } from '../../../src/cluster/faults/node-faults.js';
-import { slowMotionOptions } from '../../../src/cluster/faults/slow-motion.js';
-import { logLength } from '../../../src/cluster/observer.js';
-import { clusterOptions } from '../../../src/cluster/options.js';
-import { appliedOptions, leaderOptions } from '../../../src/cluster/waits.js';
-import { etcdOptions } from '../../../src/etcd/options.js';
-import { placementOptions } from '../../../src/features/adapters/entries/placement.js';
+import { askOptions } from '../../../src/actor/messages/messenger.ts';
+import { childSpec } from '../../../src/actor/supervisor/child-spec.ts';
+import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.ts';
+import { methodOptions } from '../../../src/api/method-options.ts';
+import { idempotencyKey, writeName } from '../../../src/api/option-fields.ts';
+import type { Option } from '../../../src/base/options/options.ts';
+import { onceOptions } from '../../../src/base/runtime/events.ts';
+import { waitOptions } from '../../../src/base/time/waiting.ts';
+import { connectRequestOption } from '../../../src/client/open-clusters.ts';
+import { portOptions } from '../../../src/client/port.ts';
+import { exportOptions } from '../../../src/cluster/backups/backup.ts';
+import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.ts';
+import { crashOptions } from '../../../src/cluster/faults/node-faults.ts';
+import { slowMotionOptions } from '../../../src/cluster/faults/slow-motion.ts';
+import { logLength } from '../../../src/cluster/observer.ts';
+import { clusterOptions } from '../../../src/cluster/options.ts';
+import { appliedOptions, leaderOptions } from '../../../src/cluster/waits.ts';
+import { etcdOptions } from '../../../src/etcd/options.ts';
+import { placementOptions } from '../../../src/features/adapters/entries/placement.ts';
 import {
   levelOptions,
   rateLimitOptions,
   sessionStoreOptions,
   timeoutOptions,
-} from '../../../src/features/adapters/options.js';
-import { socketIoOptions } from '../../../src/features/adapters/socket-io/options.js';
-import { itemTtl, unstorageOptions } from '../../../src/features/adapters/unstorage/options.js';
-import * as cache from '../../../src/features/cache/options.js';
-import * as queue from '../../../src/features/queue/options.js';
-import { callOptions, changeOptions } from '../../../src/features/shared/arguments.js';
-import { checkLimitOptions } from '../../../src/lab/check/call-check.js';
-import { historyCheckOptions } from '../../../src/lab/check/history-check.js';
-import { dashboardOptions } from '../../../src/lab/live/dashboard.js';
-import { simulateOptions } from '../../../src/lab/test/options.js';
-import { clientFaultOptions } from '../../../src/lab/test/sim.js';
-import { distributions } from '../../../src/network/distribution.js';
-import { partitionOptions, releaseOptions } from '../../../src/network/installed.js';
-import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rule.js';
-import { type LimitTable, limitsOf } from './limits.js';
-import { changeLimits, raftLimits } from './raft-limits.js';
+} from '../../../src/features/adapters/options.ts';
+import { socketIoOptions } from '../../../src/features/adapters/socket-io/options.ts';
+import { itemTtl, unstorageOptions } from '../../../src/features/adapters/unstorage/options.ts';
+import * as cache from '../../../src/features/cache/options.ts';
+import * as queue from '../../../src/features/queue/options.ts';
+import { callOptions, changeOptions } from '../../../src/features/shared/arguments.ts';
+import { checkLimitOptions } from '../../../src/lab/check/call-check.ts';
+import { historyCheckOptions } from '../../../src/lab/check/history-check.ts';
+import { dashboardOptions } from '../../../src/lab/live/dashboard.ts';
+import { simulateOptions } from '../../../src/lab/test/options.ts';
+import { clientFaultOptions } from '../../../src/lab/test/sim.ts';
+import { distributions } from '../../../src/network/distribution.ts';
+import { partitionOptions, releaseOptions } from '../../../src/network/installed.ts';
+import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rule.ts';
+import { type LimitTable, limitsOf } from './limits.ts';
+import { changeLimits, raftLimits } from './raft-limits.ts';
 
 const cluster = limitsOf(clusterOptions);
 const etcd = limitsOf(etcdOptions);

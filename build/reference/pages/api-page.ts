@@ -1,6 +1,6 @@
 /** A page of functions and types. */
-import { limitTables } from '../options/tables.js';
-import type { Declaration } from '../types/model.js';
+import { limitTables } from '../options/tables.ts';
+import type { Declaration } from '../types/model.ts';
 import {
   entriesOf,
   isDeprecated,
@@ -9,9 +9,9 @@ import {
   leftovers,
   membersBelow,
   type Page,
-} from './layout.js';
-import { Links } from './links.js';
-import { anchorOf, blocks, code, heading, list } from './markdown.js';
+} from './layout.ts';
+import { Links } from './links.ts';
+import { anchorOf, blocks, code, heading, list } from './markdown.ts';
 import {
   callBody,
   described,
@@ -20,11 +20,11 @@ import {
   optionTable,
   type Writer,
   within,
-} from './members.js';
-import { ownerNote } from './owners.js';
-import { linked, prose } from './prose.js';
-import { callOf, type Item, titleOf } from './titles.js';
-import { variantList, variantSections } from './variants.js';
+} from './members.ts';
+import { ownerNote } from './owners.ts';
+import { linked, prose } from './prose.ts';
+import { callOf, type Item, titleOf } from './titles.ts';
+import { variantList, variantSections } from './variants.ts';
 
 export function apiPage(page: Page, layout: Layout, report: Writer['report']): string {
   const links = new Links(layout, page);

@@ -1,16 +1,16 @@
 /** The page of the commands, from the definitions that parse their words. */
 import type { Command } from 'commander';
-import { createChistributedProgram } from '../../../src/cli/chi/chistributed-program.js';
-import { nodeHelp } from '../../../src/cli/chi/node-arguments.js';
-import { createProgram } from '../../../src/cli/command-line.js';
-import { createOutput, type Terminal } from '../../../src/cli/terminal/terminal.js';
-import { commandsOutline } from '../outline.js';
-import { type FlagRow, flagRows, isSame, sharedRows } from './flags.js';
-import type { Links } from './links.js';
-import { anchorOf, blocks, code, escaped, fenced, heading, list, outsideCode } from './markdown.js';
-import type { Writer } from './members.js';
-import { phraseTable } from './phrase-table.js';
-import { linked } from './prose.js';
+import { createChistributedProgram } from '../../../src/cli/chi/chistributed-program.ts';
+import { nodeHelp } from '../../../src/cli/chi/node-arguments.ts';
+import { createProgram } from '../../../src/cli/command-line.ts';
+import { createOutput, type Terminal } from '../../../src/cli/terminal/terminal.ts';
+import { commandsOutline } from '../outline.ts';
+import { type FlagRow, flagRows, isSame, sharedRows } from './flags.ts';
+import type { Links } from './links.ts';
+import { anchorOf, blocks, code, escaped, fenced, heading, list, outsideCode } from './markdown.ts';
+import type { Writer } from './members.ts';
+import { phraseTable } from './phrase-table.ts';
+import { linked } from './prose.ts';
 
 const silence = createOutput({ write: () => undefined }, {});
 const terminal: Terminal = { stdout: silence, stderr: silence, signal: AbortSignal.abort() };

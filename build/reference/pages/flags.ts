@@ -1,8 +1,8 @@
 /** The flags of a command as a table. Those that several commands share are described once. */
 import type { Command, Option as Flag } from 'commander';
-import { splitDefault, ValueFlag } from '../../../src/cli/define-command.js';
-import { choiceInWords, rangeInWords, valueInWords } from '../options/wording.js';
-import { code, escaped } from './markdown.js';
+import { splitDefault, ValueFlag } from '../../../src/cli/define-command.ts';
+import { choiceInWords, rangeInWords, valueInWords } from '../options/wording.ts';
+import { code, escaped } from './markdown.ts';
 
 export type FlagRow = readonly [flag: string, accepts: string, standard: string, help: string];
 

@@ -1,8 +1,8 @@
 /** The first page: what each page has, how to read it, and every export by name. */
-import { commandsOutline, indexOutline } from '../outline.js';
-import type { Layout } from './layout.js';
-import { Links } from './links.js';
-import { blocks, code, heading, table } from './markdown.js';
+import { commandsOutline, indexOutline } from '../outline.ts';
+import type { Layout } from './layout.ts';
+import { Links } from './links.ts';
+import { blocks, code, heading, table } from './markdown.ts';
 
 export function indexPage(layout: Layout): string {
   const links = new Links(layout, undefined);

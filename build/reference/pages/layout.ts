@@ -1,15 +1,15 @@
 /** Gives each declaration its place: where the outline says, or on the first page that names it. */
-import { limitTables } from '../options/tables.js';
-import { outline, type PageOutline, type SectionOutline } from '../outline.js';
+import { limitTables } from '../options/tables.ts';
+import { outline, type PageOutline, type SectionOutline } from '../outline.ts';
 import {
   type Declaration,
   type Library,
   type Member,
   namesInHead,
   namesInMember,
-} from '../types/model.js';
-import { withoutRepeats } from './repeats.js';
-import type { Item } from './titles.js';
+} from '../types/model.ts';
+import { withoutRepeats } from './repeats.ts';
+import type { Item } from './titles.ts';
 
 export interface Section extends Omit<SectionOutline, 'items'> {
   readonly items: Item[];

@@ -1,8 +1,8 @@
 /** The links of one page to the types and methods of all pages. */
-import { plainText, type TypeText } from '../types/model.js';
-import { type Layout, membersBelow, type Page } from './layout.js';
-import { anchorOf, code } from './markdown.js';
-import { type Item, receiverOf, tagOf, titleOf } from './titles.js';
+import { plainText, type TypeText } from '../types/model.ts';
+import { type Layout, membersBelow, type Page } from './layout.ts';
+import { anchorOf, code } from './markdown.ts';
+import { type Item, receiverOf, tagOf, titleOf } from './titles.ts';
 
 /** Bars, commas and spaces beside a link stay outside of the code span. */
 const joints = /^( \| | & |,? ?)(.*?)( \| | & | ?)$/;

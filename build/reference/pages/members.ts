@@ -1,7 +1,7 @@
 /** Methods with their signatures; fields and options as tables. */
-import type { LimitTable } from '../options/limits.js';
-import { optionRow } from '../options/option-row.js';
-import { limitTables } from '../options/tables.js';
+import type { LimitTable } from '../options/limits.ts';
+import { optionRow } from '../options/option-row.ts';
+import { limitTables } from '../options/tables.ts';
 import {
   type Documented,
   isTag,
@@ -9,12 +9,12 @@ import {
   plainText,
   type Signature,
   type TypeText,
-} from '../types/model.js';
-import type { Links } from './links.js';
-import { blocks, code } from './markdown.js';
-import { phraseTable } from './phrase-table.js';
-import { prose } from './prose.js';
-import { labelOf } from './titles.js';
+} from '../types/model.ts';
+import type { Links } from './links.ts';
+import { blocks, code } from './markdown.ts';
+import { phraseTable } from './phrase-table.ts';
+import { prose } from './prose.ts';
+import { labelOf } from './titles.ts';
 
 /** What the parts of a page are written with. */
 export interface Writer {

@@ -1,7 +1,7 @@
 /** Which types have a member of a store, where that is more or less than its heading says. */
-import type { Declaration, Library } from '../types/model.js';
-import type { Links } from './links.js';
-import { type Item, receiverOf } from './titles.js';
+import type { Declaration, Library } from '../types/model.ts';
+import type { Links } from './links.ts';
+import { type Item, receiverOf } from './titles.ts';
 
 /** The types of stores, from the one with the fewest members. */
 const storeTypes = [

@@ -1,5 +1,5 @@
 /** A table whose cells are phrases. What needs more words goes below it, under the row's name. */
-import { blocks, list, table } from './markdown.js';
+import { blocks, list, table } from './markdown.ts';
 
 /** The most characters that a reader sees in one cell. */
 const cellLengthMax = 90;

@@ -1,6 +1,6 @@
 /** Turns a docstring into Markdown: paragraphs, lists, drawings, examples and links. */
-import type { Links } from './links.js';
-import { blocks, code, escaped, fenced, outsideCode } from './markdown.js';
+import type { Links } from './links.ts';
+import { blocks, code, escaped, fenced, outsideCode } from './markdown.ts';
 
 export function prose(doc: string, links: Links): string {
   const [text = '', ...tags] = doc.split(/(?:^|\s)(?=@(?:example|deprecated)\b)/);

@@ -1,6 +1,6 @@
 /** Members that two types have word for word are described once. The later type only names them. */
-import { type Declaration, type Library, type Member, plainText } from '../types/model.js';
-import { callOf } from './titles.js';
+import { type Declaration, type Library, type Member, plainText } from '../types/model.ts';
+import { callOf } from './titles.ts';
 
 /** Fewer are quicker to read again than to look up. */
 const repeatsMin = 3;

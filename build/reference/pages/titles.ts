@@ -6,8 +6,8 @@ import {
   plainText,
   type Signature,
   type Variant,
-} from '../types/model.js';
-import { code } from './markdown.js';
+} from '../types/model.ts';
+import { code } from './markdown.ts';
 
 /** What has a heading: a declaration, or one of its members. */
 export interface Item {

@@ -1,10 +1,10 @@
 /** The variants of a union: as a list, or with a heading each. */
-import { limitTables } from '../options/tables.js';
-import { isTag, type Member, plainText, type Variant } from '../types/model.js';
-import { blocks, code, heading, list } from './markdown.js';
-import { described, optionCells, type Writer, within } from './members.js';
-import { prose } from './prose.js';
-import { labelOf, tagOf } from './titles.js';
+import { limitTables } from '../options/tables.ts';
+import { isTag, type Member, plainText, type Variant } from '../types/model.ts';
+import { blocks, code, heading, list } from './markdown.ts';
+import { described, optionCells, type Writer, within } from './members.ts';
+import { prose } from './prose.ts';
+import { labelOf, tagOf } from './titles.ts';
 
 export function variantList(variants: readonly Variant[], writer: Writer): string {
   const items = variants.map(({ doc, type, fields }) => {

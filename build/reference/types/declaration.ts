@@ -17,10 +17,10 @@ import {
   type UnionTypeNode,
 } from 'typescript/ast';
 import type { Type, Symbol as TypeSymbol } from 'typescript/sync';
-import { type Compiler, isPublic, propertyOf, signatureOf } from './members.js';
-import type { Declaration, Member, TypeName, Variant } from './model.js';
-import { messageVariants } from './raft-messages.js';
-import { docBefore, docstringOf, findAll, typeParametersOf, typeTextOf } from './syntax.js';
+import { type Compiler, isPublic, propertyOf, signatureOf } from './members.ts';
+import type { Declaration, Member, TypeName, Variant } from './model.ts';
+import { messageVariants } from './raft-messages.ts';
+import { docBefore, docstringOf, findAll, typeParametersOf, typeTextOf } from './syntax.ts';
 
 /** Programs pass these on, and do not look inside. */
 const opaque = ['ClientPort', 'GuestPort', 'Host', 'LinkBuffers'];

@@ -10,9 +10,9 @@ import {
   SymbolFlags,
   type Symbol as TypeSymbol,
 } from 'typescript/sync';
-import { declarationOf, isOwn } from './declaration.js';
-import type { Declaration, Entry, Library, TypeName } from './model.js';
-import { docOfFile, typeParametersOf } from './syntax.js';
+import { declarationOf, isOwn } from './declaration.ts';
+import type { Declaration, Entry, Library, TypeName } from './model.ts';
+import { docOfFile, typeParametersOf } from './syntax.ts';
 
 // The list is JavaScript, which the compiler does not copy to dist/.
 const listed: readonly { readonly specifier: string; readonly module: string }[] = createRequire(

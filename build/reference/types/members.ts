@@ -13,7 +13,7 @@ import {
   SymbolFlags,
   type Symbol as TypeSymbol,
 } from 'typescript/sync';
-import type { Member, Signature } from './model.js';
+import type { Member, Signature } from './model.ts';
 import {
   docBefore,
   docstringOf,
@@ -21,7 +21,7 @@ import {
   type Resolver,
   typeParametersOf,
   typeTextOf,
-} from './syntax.js';
+} from './syntax.ts';
 
 export interface Compiler {
   readonly checker: Checker;

@@ -4,8 +4,8 @@
  */
 import { isPropertyAssignment, isVariableDeclaration, type Node } from 'typescript/ast';
 import { type Checker, SymbolFlags, type Type, type UnionType } from 'typescript/sync';
-import type { Member, Variant } from './model.js';
-import { docBefore, docstringOf, findAll } from './syntax.js';
+import type { Member, Variant } from './model.ts';
+import { docBefore, docstringOf, findAll } from './syntax.ts';
 
 export function messageVariants(alias: Node, union: UnionType, checker: Checker): Variant[] {
   const table = findAll(alias.getSourceFile(), isVariableDeclaration).find(

@@ -1,6 +1,6 @@
 /** What the text of the source says: docstrings, and types as their author wrote them. */
 import { isTypeReferenceNode, type Node } from 'typescript/ast';
-import type { Documented, TypeName, TypeText } from './model.js';
+import type { Documented, TypeName, TypeText } from './model.ts';
 
 /** The type that a name in the source stands for, if the reference can link to it. */
 export type Resolver = (name: Node) => TypeName | undefined;

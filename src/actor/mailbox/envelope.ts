@@ -20,9 +20,9 @@
  * corrupt it (`link.ts`). Every frame names its source and destination, although its link implies
  * them, so that a routed frame can be forwarded unchanged.
  */
-import { crc32 } from '../../base/runtime/builtins.js';
-import { monotonicMs } from '../../base/time/thread-time.js';
-import type { ActorId } from '../space.js';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import { monotonicMs } from '../../base/time/thread-time.ts';
+import type { ActorId } from '../space.ts';
 
 export const envelopeBytes = 32;
 

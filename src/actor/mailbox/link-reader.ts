@@ -2,9 +2,9 @@
  * The receiving end of a link, the one-way channel in shared memory that carries messages from one
  * actor to another (`link.ts`). An actor's `Mailbox` has one `LinkReader` for each incoming link.
  */
-import type { ActorId } from '../space.js';
-import { type LinkBuffers, LinkMemory } from './link.js';
-import { RingReader } from './ring.js';
+import type { ActorId } from '../space.ts';
+import { type LinkBuffers, LinkMemory } from './link.ts';
+import { RingReader } from './ring.ts';
 
 /** Holds a reader for each lane of a link. */
 export class LinkReader {

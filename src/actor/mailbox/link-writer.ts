@@ -6,11 +6,11 @@
  * While network faults are injected into a link, it is _routed_: the writer sends its frames on a
  * _detour_ through a router, which applies the faults.
  */
-import { setBytes } from '../../base/memory/shared-copy.js';
-import type { ActorId, Space } from '../space.js';
-import { envelopeBytes, sealRouted, writeEnvelope } from './envelope.js';
-import { type Lane, type LinkBuffers, LinkMemory, type Refusal } from './link.js';
-import { RingWriter } from './ring.js';
+import { setBytes } from '../../base/memory/shared-copy.ts';
+import type { ActorId, Space } from '../space.ts';
+import { envelopeBytes, sealRouted, writeEnvelope } from './envelope.ts';
+import { type Lane, type LinkBuffers, LinkMemory, type Refusal } from './link.ts';
+import { RingWriter } from './ring.ts';
 
 /**
  * The sending end of a link, which is a one-way channel between two actors (tasks that communicate

@@ -18,11 +18,11 @@
  * frames have settled, and the receiver reads any remaining express frames before a routed one
  * (`mailbox.ts`).
  */
-import { addFenced, exchangeFenced } from '../../base/memory/fences.js';
-import { bytesOf, growMemory, reserveMemory } from '../../base/memory/lazy-memory.js';
-import type { ActorId } from '../space.js';
-import { type FrameMemory, routeGeneration, settlesRoute } from './envelope.js';
-import { type RingLayout, warmBytes } from './ring.js';
+import { addFenced, exchangeFenced } from '../../base/memory/fences.ts';
+import { bytesOf, growMemory, reserveMemory } from '../../base/memory/lazy-memory.ts';
+import type { ActorId } from '../space.ts';
+import { type FrameMemory, routeGeneration, settlesRoute } from './envelope.ts';
+import { type RingLayout, warmBytes } from './ring.ts';
 
 /**
  * The shared memory and buffer sizes of a link, which is a one-way channel between two actors. The

@@ -4,9 +4,9 @@
  * links, so they survive when an actor restarts.
  */
 
-import type { ActorId } from '../space.js';
-import type { LinkReport } from '../supervisor/supervisor-event.js';
-import { allocateLink, type LinkBuffers, LinkMemory, type RingOptions } from './link.js';
+import type { ActorId } from '../space.ts';
+import type { LinkReport } from '../supervisor/supervisor-event.ts';
+import { allocateLink, type LinkBuffers, LinkMemory, type RingOptions } from './link.ts';
 
 export class Links {
   readonly #options: RingOptions;

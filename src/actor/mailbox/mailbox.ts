@@ -12,11 +12,11 @@
  * them until then, but no longer.
  */
 
-import type { ActorId, Space } from '../space.js';
-import { envelopeBytes, isIntact, messageKinds, readEnvelope } from './envelope.js';
-import type { Lane, LinkBuffers } from './link.js';
-import { LinkReader } from './link-reader.js';
-import { RingReader } from './ring.js';
+import type { ActorId, Space } from '../space.ts';
+import { envelopeBytes, isIntact, messageKinds, readEnvelope } from './envelope.ts';
+import type { Lane, LinkBuffers } from './link.ts';
+import { LinkReader } from './link-reader.ts';
+import { RingReader } from './ring.ts';
 
 /**
  * A binary message that an actor has received, as passed to the handler of `Mailbox.drain`. The

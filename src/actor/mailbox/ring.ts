@@ -15,7 +15,7 @@
  * after it has finished with the bytes concerned. A thread that is killed at any instruction
  * therefore never leaves a partial frame visible.
  */
-import { type FrameMemory, frameAlignment } from './envelope.js';
+import { type FrameMemory, frameAlignment } from './envelope.ts';
 
 /**
  * The location of a ring within its shared memory. `headWord` and `tailWord` are indexes of 32-bit

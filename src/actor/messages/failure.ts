@@ -5,12 +5,12 @@
  * Every error says whether the handler may have run. The outcome is `rejected` only if the message
  * never reached its handler, and `unknown` in all other cases.
  */
-import { type ErrorCode, type FailedOutcome, isRaftError, RaftError } from '../../base/errors.js';
-import type { Refusal } from '../mailbox/link.js';
-import type { LinkWriter } from '../mailbox/link-writer.js';
-import { rejected } from '../request-errors.js';
-import type { ActorId } from '../space.js';
-import { type PackedError, unpackThrown } from './thrown.js';
+import { type ErrorCode, type FailedOutcome, isRaftError, RaftError } from '../../base/errors.ts';
+import type { Refusal } from '../mailbox/link.ts';
+import type { LinkWriter } from '../mailbox/link-writer.ts';
+import { rejected } from '../request-errors.ts';
+import type { ActorId } from '../space.ts';
+import { type PackedError, unpackThrown } from './thrown.ts';
 
 /**
  * The body of a response that rejects an `ask`. Without its `error`, a failure fits into the

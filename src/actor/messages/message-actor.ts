@@ -5,12 +5,12 @@
  * the result to the sender of an `ask`.
  */
 
-import { describe, nameAdvice } from '../../base/options/options.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import type { ActorContext, Behavior } from '../behavior.js';
-import { rejected } from '../request-errors.js';
-import { actorRef, type Handlers } from './message.js';
-import type { Delivered } from './messenger.js';
+import { describe, nameAdvice } from '../../base/options/options.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import type { ActorContext, Behavior } from '../behavior.ts';
+import { rejected } from '../request-errors.ts';
+import { actorRef, type Handlers } from './message.ts';
+import type { Delivered } from './messenger.ts';
 
 /**
  * A function that creates an actor's message handlers on each start or restart. Keep the actor's

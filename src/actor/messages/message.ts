@@ -10,8 +10,8 @@
  *     const total = await supervisor.ask(counter, { kind: 'add', by: 2 });   // a number
  */
 import { deserialize } from 'node:v8';
-import type { Frame } from '../mailbox/mailbox.js';
-import type { ActorId } from '../space.js';
+import type { Frame } from '../mailbox/mailbox.ts';
+import type { ActorId } from '../space.ts';
 
 /**
  * An actor's message handlers, as an object of functions for `messageActor`. Each message is passed

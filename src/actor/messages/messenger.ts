@@ -12,33 +12,33 @@
  */
 
 import { serialize } from 'node:v8';
-import type { RaftError } from '../../base/errors.js';
+import type { RaftError } from '../../base/errors.ts';
 import {
   abortSignal,
   checkOptions,
   decimal,
   type OptionTable,
   optional,
-} from '../../base/options/options.js';
-import { inMicrotask, isThenable } from '../../base/runtime/promises.js';
-import { type Clock, nextTick } from '../../base/time/clock.js';
-import type { DownNotice } from '../down-notice.js';
-import { messageKinds } from '../mailbox/envelope.js';
-import type { LinkWriter } from '../mailbox/link-writer.js';
-import type { Frame, Mailbox } from '../mailbox/mailbox.js';
-import { nodeDown, rejected } from '../request-errors.js';
-import type { ActorId } from '../space.js';
+} from '../../base/options/options.ts';
+import { inMicrotask, isThenable } from '../../base/runtime/promises.ts';
+import { type Clock, nextTick } from '../../base/time/clock.ts';
+import type { DownNotice } from '../down-notice.ts';
+import { messageKinds } from '../mailbox/envelope.ts';
+import type { LinkWriter } from '../mailbox/link-writer.ts';
+import type { Frame, Mailbox } from '../mailbox/mailbox.ts';
+import { nodeDown, rejected } from '../request-errors.ts';
+import type { ActorId } from '../space.ts';
 import {
   type Failure,
   failureError,
   problemError,
   refusalError,
   unreachableError,
-} from './failure.js';
-import { type ActorRef, type AnswerTo, decode, type MessageTo } from './message.js';
-import { asksMax, Outbox } from './outbox.js';
-import { packThrown } from './thrown.js';
-import { type AskOptions, Wait } from './wait.js';
+} from './failure.ts';
+import { type ActorRef, type AnswerTo, decode, type MessageTo } from './message.ts';
+import { asksMax, Outbox } from './outbox.ts';
+import { packThrown } from './thrown.ts';
+import { type AskOptions, Wait } from './wait.ts';
 
 /**
  * A message that an actor has received, as passed to the callback of `Messenger.onReceive`. If it

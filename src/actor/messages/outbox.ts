@@ -16,11 +16,11 @@
  *    and deadlock handlers that wait for each other.
  */
 import { deserialize, serialize } from 'node:v8';
-import { messageKinds } from '../mailbox/envelope.js';
-import type { LinkWriter } from '../mailbox/link-writer.js';
-import type { ActorId } from '../space.js';
-import { type Failure, summaryOf } from './failure.js';
-import { packThrown } from './thrown.js';
+import { messageKinds } from '../mailbox/envelope.ts';
+import type { LinkWriter } from '../mailbox/link-writer.ts';
+import type { ActorId } from '../space.ts';
+import { type Failure, summaryOf } from './failure.ts';
+import { packThrown } from './thrown.ts';
 
 /** The request that a response belongs to. */
 export interface ReturnAddress {

@@ -8,7 +8,7 @@
  */
 import { types } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
-import { type ErrorRecord, packError, tryOrUndefined, unpackError } from '../../base/errors.js';
+import { type ErrorRecord, packError, tryOrUndefined, unpackError } from '../../base/errors.ts';
 
 type Field = readonly [name: string, value: Packed, isEnumerable: boolean];
 

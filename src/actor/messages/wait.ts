@@ -5,9 +5,9 @@
  * or rejects it if the actor dies. The promise settles once, with whichever outcome comes first.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import type { Clock } from '../../base/time/clock.js';
+import { RaftError } from '../../base/errors.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 /**
  * The timeout and abort signal for a call that waits for a response, such as `Supervisor.ask`. The

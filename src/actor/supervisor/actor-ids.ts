@@ -7,8 +7,8 @@
  * one run of an actor, from start to exit. The count continues when an id is reused, so an id and
  * an incarnation together identify a single run.
  */
-import { rejected } from '../request-errors.js';
-import { type ActorId, supervisorId } from '../space.js';
+import { rejected } from '../request-errors.ts';
+import { type ActorId, supervisorId } from '../space.ts';
 
 export class ActorIds {
   readonly #actorsMax: number;

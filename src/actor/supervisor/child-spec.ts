@@ -16,10 +16,10 @@ import {
   optional,
   optionError,
   text,
-} from '../../base/options/options.js';
-import type { Host } from '../host.js';
-import type { ActorId } from '../space.js';
-import type { Inheritance } from './preloads.js';
+} from '../../base/options/options.ts';
+import type { Host } from '../host.ts';
+import type { ActorId } from '../space.ts';
+import type { Inheritance } from './preloads.ts';
 
 /**
  * When a supervisor restarts an actor that has died: always (`permanent`), only after an abnormal

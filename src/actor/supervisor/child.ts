@@ -6,14 +6,14 @@
  * logic is in `children.ts`.
  */
 
-import type { DownNotice } from '../down-notice.js';
-import { type ActorRef, actorRef } from '../messages/message.js';
-import type { AskOptions } from '../messages/wait.js';
-import { nodeDown } from '../request-errors.js';
-import type { ActorCounters } from '../running-actor.js';
-import type { ActorId } from '../space.js';
-import type { ValidChildSpec } from './child-spec.js';
-import type { Thread, ThreadState } from './thread.js';
+import type { DownNotice } from '../down-notice.ts';
+import { type ActorRef, actorRef } from '../messages/message.ts';
+import type { AskOptions } from '../messages/wait.ts';
+import { nodeDown } from '../request-errors.ts';
+import type { ActorCounters } from '../running-actor.ts';
+import type { ActorId } from '../space.ts';
+import type { ValidChildSpec } from './child-spec.ts';
+import type { Thread, ThreadState } from './thread.ts';
 
 /**
  * The lifecycle state of a supervised actor, as given by `Child.state`. An actor that has died is

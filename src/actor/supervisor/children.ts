@@ -9,19 +9,19 @@
  * giving up stops all of them.
  */
 
-import { unknownNode } from '../../base/options/options.js';
-import type { KeepAlive } from '../../base/runtime/keep-alive.js';
-import type { Clock } from '../../base/time/clock.js';
-import type { DownNotice, DownReason } from '../down-notice.js';
-import { stopped } from '../request-errors.js';
-import type { ActorRecord } from '../running-actor.js';
-import type { ActorId, Space } from '../space.js';
-import { ManagedChild, RestartGroup } from './child.js';
-import type { RestartType, ValidChildSpec } from './child-spec.js';
-import { CrashWarnings } from './crash-warnings.js';
-import type { ChildEvent, ChildNews } from './supervisor-event.js';
-import type { RestartLimits, Strategy } from './supervisor-options.js';
-import { Thread } from './thread.js';
+import { unknownNode } from '../../base/options/options.ts';
+import type { KeepAlive } from '../../base/runtime/keep-alive.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { DownNotice, DownReason } from '../down-notice.ts';
+import { stopped } from '../request-errors.ts';
+import type { ActorRecord } from '../running-actor.ts';
+import type { ActorId, Space } from '../space.ts';
+import { ManagedChild, RestartGroup } from './child.ts';
+import type { RestartType, ValidChildSpec } from './child-spec.ts';
+import { CrashWarnings } from './crash-warnings.ts';
+import type { ChildEvent, ChildNews } from './supervisor-event.ts';
+import type { RestartLimits, Strategy } from './supervisor-options.ts';
+import { Thread } from './thread.ts';
 
 export interface ChildrenOptions extends RestartLimits {
   readonly strategy: Strategy;

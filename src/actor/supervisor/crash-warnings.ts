@@ -4,10 +4,10 @@
  * automatic restarts would hide the failure. Warnings are rate-limited for each child, so that a
  * crash loop does not flood the log.
  */
-import type { ErrorRecord } from '../../base/errors.js';
-import { printableLines } from '../../base/runtime/printable.js';
-import { type Clock, mainProcess } from '../../base/time/clock.js';
-import type { DownNotice } from '../down-notice.js';
+import type { ErrorRecord } from '../../base/errors.ts';
+import { printableLines } from '../../base/runtime/printable.ts';
+import { type Clock, mainProcess } from '../../base/time/clock.ts';
+import type { DownNotice } from '../down-notice.ts';
 
 /** A child that keeps crashing with the same error causes one warning in this interval. */
 const warningIntervalMs = 60_000;

@@ -5,11 +5,11 @@
  * the guest. The guest's side of the protocol is in `../guest.ts`.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { packError } from '../../base/errors.js';
-import type { RingOptions } from '../mailbox/link.js';
-import { type ActorId, type Space, supervisorId } from '../space.js';
-import type { Guests } from './guests.js';
-import type { Topology } from './topology.js';
+import { packError } from '../../base/errors.ts';
+import type { RingOptions } from '../mailbox/link.ts';
+import { type ActorId, type Space, supervisorId } from '../space.ts';
+import type { Guests } from './guests.ts';
+import type { Topology } from './topology.ts';
 
 /**
  * Minimal rings for the links between a guest and a supervisor that has a separate router. Such a

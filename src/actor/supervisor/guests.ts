@@ -8,13 +8,13 @@
  * guests at shutdown.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { Clock } from '../../base/time/clock.js';
-import { ControlClient } from '../control.js';
-import type { DownNotice } from '../down-notice.js';
-import type { GuestEnd } from '../guest.js';
-import { stopped } from '../request-errors.js';
-import type { ActorRecord } from '../running-actor.js';
-import type { ActorId, Space } from '../space.js';
+import type { Clock } from '../../base/time/clock.ts';
+import { ControlClient } from '../control.ts';
+import type { DownNotice } from '../down-notice.ts';
+import type { GuestEnd } from '../guest.ts';
+import { stopped } from '../request-errors.ts';
+import type { ActorRecord } from '../running-actor.ts';
+import type { ActorId, Space } from '../space.ts';
 
 /** What `Guests` needs from its supervisor. */
 interface GuestsSetup {

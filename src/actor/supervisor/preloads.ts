@@ -13,7 +13,7 @@ import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { WorkerOptions } from 'node:worker_threads';
-import { configFileFlag, configFileFlags } from './config-file.js';
+import { configFileFlag, configFileFlags } from './config-file.ts';
 
 export interface Preload {
   readonly flag: '--require' | '--import' | '--experimental-loader';

@@ -4,11 +4,11 @@
  * whose link is _routed_: their frames take a detour through the supervisor, so that network faults
  * can be injected. Such frames go to the `onRouted` callback, or are dropped if there is none.
  */
-import { envelopeBytes } from '../mailbox/envelope.js';
-import type { Links } from '../mailbox/links.js';
-import type { Frame, Mailbox } from '../mailbox/mailbox.js';
-import type { Messenger } from '../messages/messenger.js';
-import { supervisorId } from '../space.js';
+import { envelopeBytes } from '../mailbox/envelope.ts';
+import type { Links } from '../mailbox/links.ts';
+import type { Frame, Mailbox } from '../mailbox/mailbox.ts';
+import type { Messenger } from '../messages/messenger.ts';
+import { supervisorId } from '../space.ts';
 
 /** The properties of `Supervisor` that the relay uses. The callbacks may change at any time. */
 interface RelayOwner {

@@ -4,11 +4,11 @@
  * structured-cloneable.
  */
 
-import type { DownNotice } from '../down-notice.js';
-import type { LinkCounters } from '../mailbox/link.js';
-import type { ActorCounters } from '../running-actor.js';
-import type { ActorId } from '../space.js';
-import type { Child } from './child.js';
+import type { DownNotice } from '../down-notice.ts';
+import type { LinkCounters } from '../mailbox/link.ts';
+import type { ActorCounters } from '../running-actor.ts';
+import type { ActorId } from '../space.ts';
+import type { Child } from './child.ts';
 
 /** A change in the lifecycle of a supervised actor, such as a start, a death or a restart. */
 export type ChildNews =

@@ -14,9 +14,9 @@ import {
   type OptionTable,
   oneOf,
   optional,
-} from '../../base/options/options.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import type { RingOptions } from '../mailbox/link.js';
+} from '../../base/options/options.ts';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import type { RingOptions } from '../mailbox/link.ts';
 
 /**
  * Which actors a `Supervisor` restarts when one dies. An actor is a message handler that runs in a

@@ -20,30 +20,30 @@ import {
   checkOptions,
   describe,
   optionError,
-} from '../../base/options/options.js';
-import { EventHub } from '../../base/runtime/events.js';
-import { KeepAlive } from '../../base/runtime/keep-alive.js';
-import { systemClock } from '../../base/time/clock.js';
-import { throwUncaught } from '../actor.js';
-import type { DownNotice } from '../down-notice.js';
-import { acceptGuests, type GuestPort } from '../guest.js';
-import { Loop } from '../loop.js';
-import type { LinkBuffers, LinkMemory, RingOptions } from '../mailbox/link.js';
-import type { LinkWriter } from '../mailbox/link-writer.js';
-import type { Frame, Mailbox } from '../mailbox/mailbox.js';
-import type { Messenger } from '../messages/messenger.js';
-import { rejected, stopped } from '../request-errors.js';
-import { RunningActor } from '../running-actor.js';
-import { type ActorId, allocateSpace, Space, supervisorId } from '../space.js';
-import type { Child } from './child.js';
-import { type ChildSpec, checkChildSpec, type ValidChildSpec } from './child-spec.js';
-import { Children } from './children.js';
-import { GuestAdmission } from './guest-admission.js';
-import { Guests } from './guests.js';
-import { Relay } from './relay.js';
-import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
-import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
-import { Topology } from './topology.js';
+} from '../../base/options/options.ts';
+import { EventHub } from '../../base/runtime/events.ts';
+import { KeepAlive } from '../../base/runtime/keep-alive.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { throwUncaught } from '../actor.ts';
+import type { DownNotice } from '../down-notice.ts';
+import { acceptGuests, type GuestPort } from '../guest.ts';
+import { Loop } from '../loop.ts';
+import type { LinkBuffers, LinkMemory, RingOptions } from '../mailbox/link.ts';
+import type { LinkWriter } from '../mailbox/link-writer.ts';
+import type { Frame, Mailbox } from '../mailbox/mailbox.ts';
+import type { Messenger } from '../messages/messenger.ts';
+import { rejected, stopped } from '../request-errors.ts';
+import { RunningActor } from '../running-actor.ts';
+import { type ActorId, allocateSpace, Space, supervisorId } from '../space.ts';
+import type { Child } from './child.ts';
+import { type ChildSpec, checkChildSpec, type ValidChildSpec } from './child-spec.ts';
+import { Children } from './children.ts';
+import { GuestAdmission } from './guest-admission.ts';
+import { Guests } from './guests.ts';
+import { Relay } from './relay.ts';
+import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.ts';
+import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.ts';
+import { Topology } from './topology.ts';
 
 /**
  * Identifies an actor in a call to a `Supervisor` method: either the string `id` that was passed to

@@ -4,9 +4,9 @@
  * that a worker has really stopped (`startThread`).
  */
 import { MessageChannel, type Worker, type WorkerOptions } from 'node:worker_threads';
-import { isExitFinal } from '../../base/runtime/engine.js';
-import { newThread } from '../../base/runtime/new-thread.js';
-import type { Inheritance } from './preloads.js';
+import { isExitFinal } from '../../base/runtime/engine.ts';
+import { newThread } from '../../base/runtime/new-thread.ts';
+import type { Inheritance } from './preloads.ts';
 
 export interface StartedThread {
   readonly thread: Worker;

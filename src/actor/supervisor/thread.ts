@@ -12,19 +12,19 @@
  */
 
 import { MessageChannel } from 'node:worker_threads';
-import { isRaftError, packError, RaftError, unpackError } from '../../base/errors.js';
-import type { Refable } from '../../base/runtime/keep-alive.js';
-import { messageWithFlag } from '../../base/runtime/permission.js';
-import { afterInput, type Clock } from '../../base/time/clock.js';
-import type { IncarnationEnd, WorkerRecord } from '../actor.js';
-import { type ControlCallOptions, ControlClient } from '../control.js';
-import type { DownNotice, DownReason } from '../down-notice.js';
-import type { Host } from '../host.js';
-import { nodeDown, stopped } from '../request-errors.js';
-import type { ActorRecord } from '../running-actor.js';
-import type { Space } from '../space.js';
-import type { ValidChildSpec } from './child-spec.js';
-import { startThread } from './thread-entry.js';
+import { isRaftError, packError, RaftError, unpackError } from '../../base/errors.ts';
+import type { Refable } from '../../base/runtime/keep-alive.ts';
+import { messageWithFlag } from '../../base/runtime/permission.ts';
+import { afterInput, type Clock } from '../../base/time/clock.ts';
+import type { IncarnationEnd, WorkerRecord } from '../actor.ts';
+import { type ControlCallOptions, ControlClient } from '../control.ts';
+import type { DownNotice, DownReason } from '../down-notice.ts';
+import type { Host } from '../host.ts';
+import { nodeDown, stopped } from '../request-errors.ts';
+import type { ActorRecord } from '../running-actor.ts';
+import type { Space } from '../space.ts';
+import type { ValidChildSpec } from './child-spec.ts';
+import { startThread } from './thread-entry.ts';
 
 export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
 

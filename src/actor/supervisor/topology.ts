@@ -4,17 +4,17 @@
  * notifies running actors of new links and dead peers through calls over a `MessagePort`
  * (`../control.ts`). The `Supervisor` validates the arguments.
  */
-import { isRaftError } from '../../base/errors.js';
-import type { Clock } from '../../base/time/clock.js';
-import { timeToAdopt } from '../../base/time/thread-time.js';
-import type { ControlClient } from '../control.js';
-import type { DownNotice } from '../down-notice.js';
-import type { LinkBuffers, RingOptions } from '../mailbox/link.js';
-import { Links } from '../mailbox/links.js';
-import type { ActorRecord, RunningActor } from '../running-actor.js';
-import { type ActorId, type Space, supervisorId } from '../space.js';
-import { ActorIds } from './actor-ids.js';
-import type { SupervisorEvent } from './supervisor-event.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { timeToAdopt } from '../../base/time/thread-time.ts';
+import type { ControlClient } from '../control.ts';
+import type { DownNotice } from '../down-notice.ts';
+import type { LinkBuffers, RingOptions } from '../mailbox/link.ts';
+import { Links } from '../mailbox/links.ts';
+import type { ActorRecord, RunningActor } from '../running-actor.ts';
+import { type ActorId, type Space, supervisorId } from '../space.ts';
+import { ActorIds } from './actor-ids.ts';
+import type { SupervisorEvent } from './supervisor-event.ts';
 
 /** What `Topology` needs from its supervisor. */
 interface TopologySetup {

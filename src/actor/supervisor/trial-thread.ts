@@ -4,10 +4,10 @@
  * preloads (such as a TypeScript loader) a node's thread needs to import a custom state machine.
  */
 import { workerData } from 'node:worker_threads';
-import { newThread } from '../../base/runtime/new-thread.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { systemClock } from '../../base/time/clock.js';
-import type { Inheritance } from './preloads.js';
+import { newThread } from '../../base/runtime/new-thread.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import type { Inheritance } from './preloads.ts';
 
 const trialMark = 'a trial import of balsa';
 

@@ -6,10 +6,10 @@
  * outcome for the call as a whole: `rejected` if nothing can have been written, and otherwise
  * `unknown`.
  */
-import { isRaftError } from '../../base/errors.js';
-import type { BasicStore, CallOptions } from '../store.js';
-import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
-import { boundedStore } from './bounded-store.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { BasicStore, CallOptions } from '../store.ts';
+import { failureOf, outcomeClaimedBy } from '../write-outcome.ts';
+import { boundedStore } from './bounded-store.ts';
 
 export interface Call {
   /**

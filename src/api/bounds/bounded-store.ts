@@ -4,8 +4,8 @@
  * Adapters, queues and caches use it, through `bounded-call.ts`, to limit an operation that makes
  * several store calls. It relies only on the store's public methods.
  */
-import type { BalsaAtomic, BasicStore, CallOptions, StoreInfo } from '../store.js';
-import { infoOf } from '../write-limits.js';
+import type { BalsaAtomic, BasicStore, CallOptions, StoreInfo } from '../store.ts';
+import { infoOf } from '../write-limits.ts';
 
 interface Writes {
   track<T>(write: Promise<T>): Promise<T>;

@@ -7,16 +7,16 @@
  * caller has seen the failure.
  */
 import timers from 'node:timers';
-import { RaftError } from '../../base/errors.js';
-import { integer, type Option, optional } from '../../base/options/options.js';
-import { inMicrotask } from '../../base/runtime/promises.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import { simulations, unfaked } from '../../base/time/real-timers.js';
-import type { BasicStore } from '../store.js';
-import { BoundedCall, type Call, unboundedCall } from './bounded-call.js';
-import { boundedStore } from './bounded-store.js';
+import { RaftError } from '../../base/errors.ts';
+import { integer, type Option, optional } from '../../base/options/options.ts';
+import { inMicrotask } from '../../base/runtime/promises.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import { simulations, unfaked } from '../../base/time/real-timers.ts';
+import type { BasicStore } from '../store.ts';
+import { BoundedCall, type Call, unboundedCall } from './bounded-call.ts';
+import { boundedStore } from './bounded-store.ts';
 
 export interface CallLimitOptions {
   readonly timeoutMs?: number | undefined;

@@ -4,21 +4,21 @@
  * already knows that it would fail or is unnecessary.
  */
 
-import { bugError, isRaftError, type RaftError } from '../../base/errors.js';
-import type { Interruption } from '../../base/time/interruption.js';
-import type { WriteCall } from '../call-options.js';
-import { keyBytes } from '../key-range.js';
-import type { StoreOperation } from '../operation.js';
-import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from '../write-outcome.js';
-import type { Outcome } from '../writes/write.js';
-import { Contender, type Contention } from './contention.js';
-import { Handover } from './handover.js';
-import { type KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
-import { missingLocks, newerIn, newerThan, publishWrites } from './locking.js';
-import { guardsOf, type RangeGuard } from './range.js';
-import type { TransactionRun } from './run.js';
-import { observeLatest, type RunEngine, type RunHints, tooMany } from './run-engine.js';
-import type { Progress } from './timeout.js';
+import { bugError, isRaftError, type RaftError } from '../../base/errors.ts';
+import type { Interruption } from '../../base/time/interruption.ts';
+import type { WriteCall } from '../call-options.ts';
+import { keyBytes } from '../key-range.ts';
+import type { StoreOperation } from '../operation.ts';
+import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from '../write-outcome.ts';
+import type { Outcome } from '../writes/write.ts';
+import { Contender, type Contention } from './contention.ts';
+import { Handover } from './handover.ts';
+import { type KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.ts';
+import { missingLocks, newerIn, newerThan, publishWrites } from './locking.ts';
+import { guardsOf, type RangeGuard } from './range.ts';
+import type { TransactionRun } from './run.ts';
+import { observeLatest, type RunEngine, type RunHints, tooMany } from './run-engine.ts';
+import type { Progress } from './timeout.ts';
 
 export interface CommitEngine extends RunEngine {
   readonly keyLocks: KeyLocks;

@@ -14,9 +14,9 @@
  * `Contention` holds a client's statistics for each key, and `Contender` applies them to one call.
  * Names that end in `Trips` are durations, measured in commit round trips.
  */
-import { type Clock, sleep } from '../../base/time/clock.js';
-import type { CheckedCall } from '../call-options.js';
-import { type EngineLimits, engineLimits } from '../engine-limits.js';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import type { CheckedCall } from '../call-options.ts';
+import { type EngineLimits, engineLimits } from '../engine-limits.ts';
 
 /**
  * The number of conflicts after which a call pauses. One or two can be coincidence, and are retried

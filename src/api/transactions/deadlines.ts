@@ -7,11 +7,11 @@
  * the store's closing. While any deadline has a timeout, a single timer checks every few ms whether
  * one is due.
  */
-import { Link, LinkedList } from '../../base/memory/linked-list.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import type { Interruption } from '../../base/time/interruption.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { CheckedCall } from '../call-options.js';
+import { Link, LinkedList } from '../../base/memory/linked-list.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import type { Interruption } from '../../base/time/interruption.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { CheckedCall } from '../call-options.ts';
 
 /**
  * The longest interval between checks. The timer keeps the process alive for at most this long

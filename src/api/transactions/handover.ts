@@ -7,9 +7,9 @@
  * later ones. An interrupted transaction therefore rejects at once, but keeps its locks until its
  * commit has finished.
  */
-import type { Clock } from '../../base/time/clock.js';
-import type { WriteCall } from '../call-options.js';
-import { holdMsMax, type KeyLocker } from './key-locks.js';
+import type { Clock } from '../../base/time/clock.ts';
+import type { WriteCall } from '../call-options.ts';
+import { holdMsMax, type KeyLocker } from './key-locks.ts';
 
 export class Handover {
   readonly #locker: KeyLocker;

@@ -14,7 +14,7 @@
  * transaction does not have to read it from the store. A range is locked under a name that cannot
  * be a key (`range.ts`).
  */
-import type { Clock, Timer } from '../../base/time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
 
 /**
  * The state of a key, known to be valid from revision `since` through revision `seenAt`. It may

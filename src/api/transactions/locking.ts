@@ -10,12 +10,12 @@
  * publishes the written values too. If another transaction has published a newer value than the run
  * has read, the run's commit is certain to fail.
  */
-import type { Codec } from '../codec.js';
-import { anyKey, keyBytes } from '../key-range.js';
-import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import { isIn, isUnder, lockOfRange, type RangeGuard } from './range.js';
-import type { TransactionRun } from './run.js';
-import { keyOfWrite, valueAfter } from './writes.js';
+import type { Codec } from '../codec.ts';
+import { anyKey, keyBytes } from '../key-range.ts';
+import { type KeyLocker, type Observation, observationOf } from './key-locks.ts';
+import { isIn, isUnder, lockOfRange, type RangeGuard } from './range.ts';
+import type { TransactionRun } from './run.ts';
+import { keyOfWrite, valueAfter } from './writes.ts';
 
 /** Publishes the values that a run has read so far. */
 export function publishReads(locker: KeyLocker, { reads }: TransactionRun): void {

@@ -12,11 +12,11 @@
  * in the order of their calls, and each only after all code that can run has run. If the callback
  * also awaits other I/O, an unawaited read may finish first, and then belongs to the transaction.
  */
-import { optionError } from '../../base/options/options.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import { currentScope, inNewScope } from '../../base/runtime/scope.js';
-import { microtasksDrained } from '../../base/time/microtasks.js';
-import type { Activity } from '../call-context.js';
+import { optionError } from '../../base/options/options.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import { currentScope, inNewScope } from '../../base/runtime/scope.ts';
+import { microtasksDrained } from '../../base/time/microtasks.ts';
+import type { Activity } from '../call-context.ts';
 
 /** An iterator over a range. */
 export interface Scan {

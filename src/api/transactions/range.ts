@@ -18,10 +18,10 @@ import {
   integer,
   type Omissible,
   optionError,
-} from '../../base/options/options.js';
-import { bufferOf } from '../../protocol/bytes.js';
-import { isOnceKey } from '../../protocol/once-keys.js';
-import { isSkipped, partWith, visiblePartsOf } from '../../protocol/reserved-keys.js';
+} from '../../base/options/options.ts';
+import { bufferOf } from '../../protocol/bytes.ts';
+import { isOnceKey } from '../../protocol/once-keys.ts';
+import { isSkipped, partWith, visiblePartsOf } from '../../protocol/reserved-keys.ts';
 import {
   anyKey,
   fieldsOfRange,
@@ -29,10 +29,10 @@ import {
   keyBytes,
   spanOf,
   spanOfRange,
-} from '../key-range.js';
-import type { KeySpan, Page, RawEntry } from '../operation.js';
-import { type RangeGuard, rangeGuards } from '../visible-ranges.js';
-import { keyOfWrite, type Write, type Writes } from './writes.js';
+} from '../key-range.ts';
+import type { KeySpan, Page, RawEntry } from '../operation.ts';
+import { type RangeGuard, rangeGuards } from '../visible-ranges.ts';
+import { keyOfWrite, type Write, type Writes } from './writes.ts';
 
 export type { RangeGuard };
 

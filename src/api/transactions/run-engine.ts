@@ -5,19 +5,19 @@
  * interval of revisions over which that value is known to be valid.
  */
 
-import type { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import type { Clock } from '../../base/time/clock.js';
-import type { CheckedCall } from '../call-options.js';
-import type { EngineLimits } from '../engine-limits.js';
-import { keyBytes, spanOfKey } from '../key-range.js';
-import type { MethodOptions } from '../method-options.js';
-import type { RawEntry } from '../operation.js';
-import { type Holder, oneEntry, type ReadPage } from '../pages.js';
-import type { ReadBudget } from '../read-budget.js';
-import type { Key, StoreInfo } from '../store.js';
-import type { WriteLimits } from '../write-limits.js';
-import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
+import type { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { CheckedCall } from '../call-options.ts';
+import type { EngineLimits } from '../engine-limits.ts';
+import { keyBytes, spanOfKey } from '../key-range.ts';
+import type { MethodOptions } from '../method-options.ts';
+import type { RawEntry } from '../operation.ts';
+import { type Holder, oneEntry, type ReadPage } from '../pages.ts';
+import type { ReadBudget } from '../read-budget.ts';
+import type { Key, StoreInfo } from '../store.ts';
+import type { WriteLimits } from '../write-limits.ts';
+import { type KeyLocker, type Observation, observationOf } from './key-locks.ts';
 
 /** What a run (one attempt of a transaction's callback) needs from its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {

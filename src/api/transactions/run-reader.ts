@@ -13,14 +13,14 @@
  * transaction (`key-locks.ts`), if the value's interval overlaps the run's. It is not known how
  * long a range has been unchanged, so a range read narrows the interval to a single revision.
  */
-import { isRaftError } from '../../base/errors.js';
-import type { CheckedCall, ReadCall } from '../call-options.js';
-import { keyBytes } from '../key-range.js';
-import type { Page, PageQuery } from '../operation.js';
-import type { Hold } from '../pages.js';
-import type { Value } from '../store.js';
-import type { KeyLocker, Observation } from './key-locks.js';
-import { fetchKey, type RunEngine, type RunHints, type RunOwner } from './run-engine.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { CheckedCall, ReadCall } from '../call-options.ts';
+import { keyBytes } from '../key-range.ts';
+import type { Page, PageQuery } from '../operation.ts';
+import type { Hold } from '../pages.ts';
+import type { Value } from '../store.ts';
+import type { KeyLocker, Observation } from './key-locks.ts';
+import { fetchKey, type RunEngine, type RunHints, type RunOwner } from './run-engine.ts';
 
 export class RunReader {
   /**

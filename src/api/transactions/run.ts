@@ -10,10 +10,10 @@ import {
   checkOption,
   optionError,
   rejectExtraOptions,
-} from '../../base/options/options.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import { type CheckedCall, type Expiry, finiteTtl } from '../call-options.js';
-import { checkValue } from '../codec.js';
+} from '../../base/options/options.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import { type CheckedCall, type Expiry, finiteTtl } from '../call-options.ts';
+import { checkValue } from '../codec.ts';
 import {
   checkedKeyText,
   deletedSpanOf,
@@ -22,24 +22,24 @@ import {
   keyBytes,
   keyText,
   spanOfKey,
-} from '../key-range.js';
-import type { Page, PageQuery, RawEntry } from '../operation.js';
-import { timeToLive } from '../option-fields.js';
-import { optionalRead, optionalWrite } from '../optional-access.js';
-import { oneEntry, pagesOf, type ReadPage } from '../pages.js';
-import { lastValues, stringKeys } from '../set-many-entries.js';
-import type * as api from '../store.js';
-import type { Key, StoreEntry, Value } from '../store.js';
-import { deferError, noTtlToKeep, rejectSoon } from '../store-errors.js';
-import { decodeAt } from '../stored-value.js';
-import { incrementOf, setOf } from '../writes/write.js';
-import type { KeyLocker, Observation } from './key-locks.js';
-import { openScan, PendingCalls, type Scan } from './pending-calls.js';
-import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.js';
-import { observeLatest, type RunEngine, type RunHints, type RunOwner } from './run-engine.js';
-import { RunReader } from './run-reader.js';
-import { type NamedWrite, WriteBuffer } from './write-buffer.js';
-import { valueAfter, type Write, withResolvedTtl } from './writes.js';
+} from '../key-range.ts';
+import type { Page, PageQuery, RawEntry } from '../operation.ts';
+import { timeToLive } from '../option-fields.ts';
+import { optionalRead, optionalWrite } from '../optional-access.ts';
+import { oneEntry, pagesOf, type ReadPage } from '../pages.ts';
+import { lastValues, stringKeys } from '../set-many-entries.ts';
+import type * as api from '../store.ts';
+import type { Key, StoreEntry, Value } from '../store.ts';
+import { deferError, noTtlToKeep, rejectSoon } from '../store-errors.ts';
+import { decodeAt } from '../stored-value.ts';
+import { incrementOf, setOf } from '../writes/write.ts';
+import type { KeyLocker, Observation } from './key-locks.ts';
+import { openScan, PendingCalls, type Scan } from './pending-calls.ts';
+import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.ts';
+import { observeLatest, type RunEngine, type RunHints, type RunOwner } from './run-engine.ts';
+import { RunReader } from './run-reader.ts';
+import { type NamedWrite, WriteBuffer } from './write-buffer.ts';
+import { valueAfter, type Write, withResolvedTtl } from './writes.ts';
 
 /** Computes the result of a read from the key's name, and what the run had written to it. */
 type Result<T> = (name: string, written: Write | undefined) => Promise<T> | T;

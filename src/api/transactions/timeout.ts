@@ -3,8 +3,8 @@
  * says how many times the callback ran, whether the callback or the commit was still pending, and
  * which key caused the most conflicts.
  */
-import { RaftError } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
+import { RaftError } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
 
 export class Progress {
   runs = 0;

@@ -15,21 +15,21 @@
  * (`contention.ts`).
  */
 
-import { callback, checkOption, optionError } from '../../base/options/options.js';
-import { currentScope, Scope } from '../../base/runtime/scope.js';
-import { Interruption } from '../../base/time/interruption.js';
-import { type Activity, sendFenced, transactionOn } from '../call-context.js';
-import type { CheckedTransaction, WriteCall } from '../call-options.js';
-import type { Transaction, TransactionOptions } from '../store.js';
-import { rejectSoon } from '../store-errors.js';
-import { IdempotentCall } from '../writes/once.js';
-import { type CommitEngine, Committer, noHints } from './commit.js';
-import type { Deadlines } from './deadlines.js';
-import { KeyLocker } from './key-locks.js';
-import { publishReads } from './locking.js';
-import { TransactionRun } from './run.js';
-import type { RunHints, RunOwner } from './run-engine.js';
-import { Progress } from './timeout.js';
+import { callback, checkOption, optionError } from '../../base/options/options.ts';
+import { currentScope, Scope } from '../../base/runtime/scope.ts';
+import { Interruption } from '../../base/time/interruption.ts';
+import { type Activity, sendFenced, transactionOn } from '../call-context.ts';
+import type { CheckedTransaction, WriteCall } from '../call-options.ts';
+import type { Transaction, TransactionOptions } from '../store.ts';
+import { rejectSoon } from '../store-errors.ts';
+import { IdempotentCall } from '../writes/once.ts';
+import { type CommitEngine, Committer, noHints } from './commit.ts';
+import type { Deadlines } from './deadlines.ts';
+import { KeyLocker } from './key-locks.ts';
+import { publishReads } from './locking.ts';
+import { TransactionRun } from './run.ts';
+import type { RunHints, RunOwner } from './run-engine.ts';
+import { Progress } from './timeout.ts';
 
 /** What a transaction needs from its store. */
 export interface TransactionEngine extends CommitEngine {

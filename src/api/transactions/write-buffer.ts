@@ -3,14 +3,14 @@
  * The buffer keeps one write per key, and enforces the store's limits as the writes arrive.
  */
 
-import { isRaftError, type RaftError } from '../../base/errors.js';
-import { visiblePartsOf } from '../../protocol/reserved-keys.js';
-import { anyKey, isEmptySpan, keyBytes, spanOfKey } from '../key-range.js';
-import type { KeySpan, StoreOperation } from '../operation.js';
-import { bytesOfWrite, tooLarge } from '../write-limits.js';
-import { isIn } from './range.js';
-import { type RunEngine, tooMany } from './run-engine.js';
-import { keyOfWrite, mergeWrites, type Write, type Writes } from './writes.js';
+import { isRaftError, type RaftError } from '../../base/errors.ts';
+import { visiblePartsOf } from '../../protocol/reserved-keys.ts';
+import { anyKey, isEmptySpan, keyBytes, spanOfKey } from '../key-range.ts';
+import type { KeySpan, StoreOperation } from '../operation.ts';
+import { bytesOfWrite, tooLarge } from '../write-limits.ts';
+import { isIn } from './range.ts';
+import { type RunEngine, tooMany } from './run-engine.ts';
+import { keyOfWrite, mergeWrites, type Write, type Writes } from './writes.ts';
 
 export type NamedWrite = readonly [name: string, write: Write];
 

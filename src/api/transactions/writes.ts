@@ -3,12 +3,12 @@
  * `mergeWrites` merges each new write with the earlier write to that key. `valueAfter` computes the
  * value that the transaction's own reads see.
  */
-import { exactSum, exactSumOf } from '../../protocol/number.js';
-import { finiteTtl } from '../call-options.js';
-import { type Codec, codecs } from '../codec.js';
-import { keyText } from '../key-range.js';
-import type { KeySpan, StoreOperation } from '../operation.js';
-import { noTtlToKeep, notANumber } from '../store-errors.js';
+import { exactSum, exactSumOf } from '../../protocol/number.ts';
+import { finiteTtl } from '../call-options.ts';
+import { type Codec, codecs } from '../codec.ts';
+import { keyText } from '../key-range.ts';
+import type { KeySpan, StoreOperation } from '../operation.ts';
+import { noTtlToKeep, notANumber } from '../store-errors.ts';
 
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 

@@ -2,11 +2,11 @@
  * The type that a store engine (balsa's own cluster, or etcd) receives in its `write` method: the
  * preconditions and operations of one call (a `Write`), together with that call's options.
  */
-import type { WriteCall } from '../call-options.js';
-import type { StoreOperation } from '../operation.js';
-import { lockNotHeld } from '../store-errors.js';
-import type { IdempotentCall } from './once.js';
-import type { Write } from './write.js';
+import type { WriteCall } from '../call-options.ts';
+import type { StoreOperation } from '../operation.ts';
+import { lockNotHeld } from '../store-errors.ts';
+import type { IdempotentCall } from './once.ts';
+import type { Write } from './write.ts';
 
 export interface CalledWrite extends Write {
   readonly call: WriteCall;

@@ -7,25 +7,25 @@
  * result.
  */
 
-import { checkOption, optionError, undefinedValue } from '../../base/options/options.js';
-import { currentScope } from '../../base/runtime/scope.js';
-import { deletion } from '../basic-store.js';
-import { refuseInTransaction, sendFenced } from '../call-context.js';
-import { isOnceKey, type WriteCall } from '../call-options.js';
-import type { Common } from '../client-state.js';
-import { checkValue } from '../codec.js';
-import { deletedSpanOf, isRange, keyBytes, keyText, spanOfKey } from '../key-range.js';
-import type { StoreOperation } from '../operation.js';
-import { timeToLive } from '../option-fields.js';
-import { lastValues, stringKeys } from '../set-many-entries.js';
-import type * as api from '../store.js';
-import type { Key, KeyRange, Value } from '../store.js';
-import { noTtlToKeep } from '../store-errors.js';
-import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
-import type { CalledWrite } from './called-write.js';
-import { moveIn } from './move.js';
-import { IdempotentCall } from './once.js';
-import { checkOf, incrementOf, type Outcome, setOf, type WriteMethod } from './write.js';
+import { checkOption, optionError, undefinedValue } from '../../base/options/options.ts';
+import { currentScope } from '../../base/runtime/scope.ts';
+import { deletion } from '../basic-store.ts';
+import { refuseInTransaction, sendFenced } from '../call-context.ts';
+import { isOnceKey, type WriteCall } from '../call-options.ts';
+import type { Common } from '../client-state.ts';
+import { checkValue } from '../codec.ts';
+import { deletedSpanOf, isRange, keyBytes, keyText, spanOfKey } from '../key-range.ts';
+import type { StoreOperation } from '../operation.ts';
+import { timeToLive } from '../option-fields.ts';
+import { lastValues, stringKeys } from '../set-many-entries.ts';
+import type * as api from '../store.ts';
+import type { Key, KeyRange, Value } from '../store.ts';
+import { noTtlToKeep } from '../store-errors.ts';
+import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.ts';
+import type { CalledWrite } from './called-write.ts';
+import { moveIn } from './move.ts';
+import { IdempotentCall } from './once.ts';
+import { checkOf, incrementOf, type Outcome, setOf, type WriteMethod } from './write.ts';
 
 export interface WriteEngine extends Common {
   /** See `StoreMethods.write`. */

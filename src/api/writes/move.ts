@@ -9,13 +9,13 @@ import {
   integer,
   type Option,
   optionError,
-} from '../../base/options/options.js';
-import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.js';
-import type { Codec } from '../codec.js';
-import { type KeyOptions, keyBytes, keyText } from '../key-range.js';
-import { checkMoveTarget } from '../level-keys.js';
-import type { Move, StoreOperation } from '../operation.js';
-import type { Value } from '../store.js';
+} from '../../base/options/options.ts';
+import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.ts';
+import type { Codec } from '../codec.ts';
+import { type KeyOptions, keyBytes, keyText } from '../key-range.ts';
+import { checkMoveTarget } from '../level-keys.ts';
+import type { Move, StoreOperation } from '../operation.ts';
+import type { Value } from '../store.ts';
 
 const head = group<{ readonly prefix: unknown; readonly limit: number }>({
   prefix: { expected: 'a key', accept: (prefix) => prefix } as Option<unknown>,

@@ -6,27 +6,27 @@
  * again. The record also holds the method name and a hash of the arguments (`write-hashes.ts`), so
  * that reusing a key for a different write is detected.
  */
-import { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
+import { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
 import {
   leavesKeyFree,
   type OnceRecord,
   recordIn,
   storedSuccess,
   valueOfRecord,
-} from '../../protocol/once-record.js';
-import type { OnceKey } from '../call-options.js';
-import type { Codec } from '../codec.js';
-import type { BasicTransaction, StoreEntry, Value } from '../store.js';
-import { failureOf } from '../write-outcome.js';
-import { type Effect, isDeletion, type Outcome } from './write.js';
+} from '../../protocol/once-record.ts';
+import type { OnceKey } from '../call-options.ts';
+import type { Codec } from '../codec.ts';
+import type { BasicTransaction, StoreEntry, Value } from '../store.ts';
+import { failureOf } from '../write-outcome.ts';
+import { type Effect, isDeletion, type Outcome } from './write.ts';
 import {
   type ArgumentHashes,
   type EncodedWrite,
   hashesOfCommand,
   hashesOfWrite,
   mayBeRetry,
-} from './write-hashes.js';
+} from './write-hashes.ts';
 
 /**
  * What a call does: a write, an encoded state machine command, or a transaction. The store cannot

@@ -11,11 +11,11 @@
  * A retry always has the same outline. If it has the same checks, it has read the same data, and
  * must have the same values too.
  */
-import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
-import { argumentsHashOf, type OnceRecord } from '../../protocol/once-record.js';
-import { type Codec, codecs } from '../codec.js';
-import type { StoreOperation } from '../operation.js';
-import type { Write } from './write.js';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.ts';
+import { argumentsHashOf, type OnceRecord } from '../../protocol/once-record.ts';
+import { type Codec, codecs } from '../codec.ts';
+import type { StoreOperation } from '../operation.ts';
+import type { Write } from './write.ts';
 
 export type ArgumentHashes = Pick<OnceRecord, 'print' | 'parts'>;
 

@@ -3,13 +3,13 @@
  * `Write` is a list of guards (preconditions) and operations, and an `Outcome` is its result.
  * `key-writes.ts` creates writes from the methods' arguments, and the engine's `write` applies them.
  */
-import { type Expiry, finiteTtl } from '../call-options.js';
-import { anyKey, isOneKey, spanOf } from '../key-range.js';
-import { checkSettable } from '../level-keys.js';
-import type { KeySpan, StoreOperation } from '../operation.js';
-import { amountIn } from '../option-fields.js';
-import type { IncrementArguments, StoreEntry, WriteResult } from '../store.js';
-import { bytesOfWrite } from '../write-limits.js';
+import { type Expiry, finiteTtl } from '../call-options.ts';
+import { anyKey, isOneKey, spanOf } from '../key-range.ts';
+import { checkSettable } from '../level-keys.ts';
+import type { KeySpan, StoreOperation } from '../operation.ts';
+import { amountIn } from '../option-fields.ts';
+import type { IncrementArguments, StoreEntry, WriteResult } from '../store.ts';
+import { bytesOfWrite } from '../write-limits.ts';
 
 /** The method that made a write. Idempotency records (`once`) store these names. */
 export type WriteMethod =

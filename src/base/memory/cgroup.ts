@@ -7,7 +7,7 @@
  * cgroup's directory and those of its visible ancestors.
  */
 import { readFileSync } from 'node:fs';
-import { tryOrUndefined } from '../errors.js';
+import { tryOrUndefined } from '../errors.ts';
 
 export interface CgroupLimits {
   /**

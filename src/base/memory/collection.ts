@@ -7,8 +7,8 @@
  * many bytes they have released. Once enough has accumulated, `collector` provokes a collection by
  * allocating a large ordinary buffer, which V8 does count.
  */
-import { type Clock, systemClock, type Timer } from '../time/clock.js';
-import { addressSpaceLeft } from './lazy-memory.js';
+import { type Clock, systemClock, type Timer } from '../time/clock.ts';
+import { addressSpaceLeft } from './lazy-memory.ts';
 
 /** Below this many released bytes, the memory is left for the next regular collection. */
 const collectFromBytes = 2 ** 26;

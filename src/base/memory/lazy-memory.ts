@@ -7,7 +7,7 @@
  * a process spawn a child only if RAM and swap could hold a copy of all its writable memory.
  */
 import { readFileSync } from 'node:fs';
-import { RaftError } from '../errors.js';
+import { RaftError } from '../errors.ts';
 
 /**
  * Buffers with a smaller maximum length are allocated in full, as they do not justify their own

@@ -16,10 +16,10 @@
  * that reads a node's memory directly uses the leader's configuration.
  */
 
-import type { ActorId } from '../../actor/space.js';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { RaftError } from '../errors.js';
-import { advanceSequence, isSequenceUnchanged } from './fences.js';
+import type { ActorId } from '../../actor/space.ts';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import { RaftError } from '../errors.ts';
+import { advanceSequence, isSequenceUnchanged } from './fences.ts';
 
 /** A Raft node and the actor (the addressable owner of a mailbox) that runs it. */
 export interface Member {

@@ -6,10 +6,10 @@
  * the cgroup files directly.
  */
 import { totalmem } from 'node:os';
-import { tryOrUndefined } from '../errors.js';
-import { isNodeJs } from '../runtime/engine.js';
-import { systemClock } from '../time/clock.js';
-import { type CgroupLimits, cgroupLimits } from './cgroup.js';
+import { tryOrUndefined } from '../errors.ts';
+import { isNodeJs } from '../runtime/engine.ts';
+import { systemClock } from '../time/clock.ts';
+import { type CgroupLimits, cgroupLimits } from './cgroup.ts';
 
 /** The fraction of the memory limit that in-flight store calls may use by default. */
 const shareOfCalls = 1 / 8;

@@ -13,10 +13,10 @@
  * that throws cannot break the check.
  */
 import { isStringObject } from 'node:util/types';
-import { RaftError } from '../errors.js';
-import { inspectText } from '../print/inspect-text.js';
-import { copyFields, isRecord } from './fields.js';
-import { suggestion } from './similar-names.js';
+import { RaftError } from '../errors.ts';
+import { inspectText } from '../print/inspect-text.ts';
+import { copyFields, isRecord } from './fields.ts';
+import { suggestion } from './similar-names.ts';
 
 export interface Option<T> {
   /** Describes the valid values. It follows the word 'expected' in error messages. */

@@ -2,7 +2,7 @@
  * Defines the command-line flags of CLI commands and benchmarks. A `Setting` is an `Option` (a
  * validator with a default) plus its `--help` text.
  */
-import type { Option } from './options.js';
+import type { Option } from './options.ts';
 
 /** A command-line flag. The setting named `valueBytes` becomes `--value-bytes`. */
 export interface Setting<Value> extends Option<Value> {

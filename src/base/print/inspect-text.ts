@@ -10,8 +10,8 @@
  */
 import { type InspectOptions, inspect } from 'node:util';
 import * as types from 'node:util/types';
-import { emptyLike, isError, sized, summary, temporalSummary } from './placeholders.js';
-import { digitsExceededBy, shortened } from './text-buffer.js';
+import { emptyLike, isError, sized, summary, temporalSummary } from './placeholders.ts';
+import { digitsExceededBy, shortened } from './text-buffer.ts';
 
 export interface InspectLimits
   extends Pick<InspectOptions, 'breakLength' | 'compact' | 'customInspect'> {

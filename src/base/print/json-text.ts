@@ -3,7 +3,7 @@
  * Serialization stops as soon as the limit is reached, so a huge value costs little.
  */
 import { isBoxedPrimitive, isTypedArray } from 'node:util/types';
-import { boundedText, digitsOf, type Write } from './text-buffer.js';
+import { boundedText, digitsOf, type Write } from './text-buffer.ts';
 
 export interface JsonLimits {
   readonly lengthMax: number;

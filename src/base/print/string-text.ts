@@ -5,7 +5,7 @@
  * `String` joins all elements of nested arrays, which can produce enormous output. This version
  * does the joining itself and stops at the limit.
  */
-import { boundedText, digitsOf } from './text-buffer.js';
+import { boundedText, digitsOf } from './text-buffer.ts';
 
 /** Nested arrays may produce no output at all, so their number and depth need separate limits. */
 const arraysPerCharacter = 4;

@@ -9,8 +9,8 @@
  */
 import { EventEmitter } from 'node:events';
 import { Duplex } from 'node:stream';
-import { sleep, systemClock } from '../time/clock.js';
-import type { Refable } from './keep-alive.js';
+import { sleep, systemClock } from '../time/clock.ts';
+import type { Refable } from './keep-alive.ts';
 
 interface DenoConnection extends Refable {
   /** Resolves to the number of bytes read, or `null` at the end of the stream. */

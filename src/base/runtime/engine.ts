@@ -4,7 +4,7 @@
  * all three.
  */
 import { BroadcastChannel } from 'node:worker_threads';
-import { RaftError } from '../errors.js';
+import { RaftError } from '../errors.ts';
 
 const { bun, deno } = process.versions;
 const other = bun ? `Bun ${bun}` : deno && `Deno ${deno}`;

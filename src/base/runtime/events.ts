@@ -16,10 +16,10 @@ import {
   type OptionTable,
   oneOf,
   optional,
-} from '../options/options.js';
-import { throwLater } from '../time/clock.js';
-import { onAbort } from '../time/on-abort.js';
-import { unscoped } from './scope.js';
+} from '../options/options.ts';
+import { throwLater } from '../time/clock.ts';
+import { onAbort } from '../time/on-abort.ts';
+import { unscoped } from './scope.ts';
 
 /**
  * The base type of all events. Other fields must be readonly plain data that survives a structured

@@ -2,7 +2,7 @@
  * Exit hooks, which clean up when a thread exits without closing its store, including after an
  * uncaught exception. Hooks run in three phases: `stop`, `unlock` and `last`.
  */
-import { mainProcess } from '../time/clock.js';
+import { mainProcess } from '../time/clock.ts';
 
 /** The hooks by phase. Everything that writes is stopped before any lock is released. */
 const steps: Record<'stop' | 'unlock' | 'last', Set<(code: number) => void>> = {

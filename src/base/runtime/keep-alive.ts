@@ -2,7 +2,7 @@
  * Controls what keeps a thread's event loop alive: a group of handles (threads, message ports and
  * sockets) that are referenced together, or a wait that has no handle.
  */
-import { afterDelay, type Cancel } from '../time/real-timers.js';
+import { afterDelay, type Cancel } from '../time/real-timers.ts';
 
 /** The longest delay that `setTimeout` accepts. */
 const foreverMs = 2 ** 31 - 1;

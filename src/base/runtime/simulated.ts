@@ -7,7 +7,7 @@
  * failure report (`simulatedObserver`). The hooks find the running simulation through a global, so
  * production code does not import the simulator, and ordinary store calls pay nothing for them.
  */
-import { simulations } from '../time/real-timers.js';
+import { simulations } from '../time/real-timers.ts';
 
 const classesKey: unique symbol = Symbol.for('balsa.store-classes');
 

@@ -8,7 +8,7 @@
  * can still be closed synchronously with `closeWaitingDescriptors`.
  */
 import { close, closeSync, fstat } from 'node:fs';
-import { tryOrUndefined } from '../errors.js';
+import { tryOrUndefined } from '../errors.ts';
 
 /**
  * The descriptors whose `fstat` is in progress, each with the function that reports it as closed.

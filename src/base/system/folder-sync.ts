@@ -3,8 +3,8 @@
  * On Windows, errors that mean the directory cannot be synced are ignored.
  */
 import { closeSync, fsync, fsyncSync, openSync } from 'node:fs';
-import { platform } from '../runtime/platform.js';
-import { codeOf } from './system.js';
+import { platform } from '../runtime/platform.ts';
+import { codeOf } from './system.ts';
 
 export function syncFolder(path: string): void {
   try {

@@ -8,9 +8,9 @@
 
 import { readdirSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { platform } from '../runtime/platform.js';
-import { sleep, systemClock } from '../time/clock.js';
-import { codeOf } from './system.js';
+import { platform } from '../runtime/platform.ts';
+import { sleep, systemClock } from '../time/clock.ts';
+import { codeOf } from './system.ts';
 
 /**
  * The total time to keep retrying. A limit is needed because a permission error is

@@ -4,9 +4,9 @@
  */
 import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { tryOrUndefined } from '../errors.js';
-import { syncFolder } from './folder-sync.js';
-import { codeOf } from './system.js';
+import { tryOrUndefined } from '../errors.ts';
+import { syncFolder } from './folder-sync.ts';
+import { codeOf } from './system.ts';
 
 /**
  * Creates a directory and its missing parents, and makes them durable with `sync`. The `recursive`

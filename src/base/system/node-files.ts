@@ -7,11 +7,11 @@
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { tryOrUndefined } from '../errors.js';
-import { platform } from '../runtime/platform.js';
-import { createWhenFree, isHeldExclusively, whenFreeSync } from './held-files.js';
-import { giveToOwnerOfFolder, makeDirectory } from './make-directory.js';
-import { codeOf, type Files } from './system.js';
+import { tryOrUndefined } from '../errors.ts';
+import { platform } from '../runtime/platform.ts';
+import { createWhenFree, isHeldExclusively, whenFreeSync } from './held-files.ts';
+import { giveToOwnerOfFolder, makeDirectory } from './make-directory.ts';
+import { codeOf, type Files } from './system.ts';
 
 /**
  * The sticky bit on Linux, and 0 elsewhere. systemd-tmpfiles never deletes a file with this bit,

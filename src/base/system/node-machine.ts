@@ -10,9 +10,9 @@ import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
 import { hostname } from 'node:os';
-import { tryOrUndefined } from '../errors.js';
-import { platform } from '../runtime/platform.js';
-import { codeOf, type Disk, type ProcessIdentity } from './system.js';
+import { tryOrUndefined } from '../errors.ts';
+import { platform } from '../runtime/platform.ts';
+import { codeOf, type Disk, type ProcessIdentity } from './system.ts';
 
 /**
  * Returns the identity of a process: its pid, plus the details that distinguish it from others with

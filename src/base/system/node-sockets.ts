@@ -11,21 +11,21 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
-import { tryOrUndefined } from '../errors.js';
-import { nodeCrypto, nodeNet, randomHex } from '../runtime/builtins.js';
-import { DenoServer } from '../runtime/deno-server.js';
-import { leaksListeners } from '../runtime/engine.js';
-import { platform } from '../runtime/platform.js';
-import { afterInput, systemClock } from '../time/clock.js';
-import { giveToOwnerOfFolder } from './make-directory.js';
-import { stickyBit } from './node-files.js';
+import { tryOrUndefined } from '../errors.ts';
+import { nodeCrypto, nodeNet, randomHex } from '../runtime/builtins.ts';
+import { DenoServer } from '../runtime/deno-server.ts';
+import { leaksListeners } from '../runtime/engine.ts';
+import { platform } from '../runtime/platform.ts';
+import { afterInput, systemClock } from '../time/clock.ts';
+import { giveToOwnerOfFolder } from './make-directory.ts';
+import { stickyBit } from './node-files.ts';
 import {
   type Connection,
   codeOf,
   type ListenOptions,
   type OnReadOptions,
   systemError,
-} from './system.js';
+} from './system.ts';
 
 /** The maximum length of a socket address on macOS and the BSDs, which have the lowest limit. */
 const addressBytesMax = 103;

@@ -3,15 +3,15 @@
  * the files, sockets and process information that balsa needs to lock a data directory and to share
  * a store between processes. Tests substitute a simulated implementation.
  */
-import { randomHex } from '../runtime/builtins.js';
-import { atExit } from '../runtime/exit.js';
-import { platform } from '../runtime/platform.js';
-import { timeoutClock } from '../time/clock.js';
-import { nodeFiles } from './node-files.js';
-import { diskOf, isRunning, lockFile, markOf } from './node-machine.js';
-import { connect, listen, removeWithThread } from './node-sockets.js';
-import { watch } from './node-watch.js';
-import type { System } from './system.js';
+import { randomHex } from '../runtime/builtins.ts';
+import { atExit } from '../runtime/exit.ts';
+import { platform } from '../runtime/platform.ts';
+import { timeoutClock } from '../time/clock.ts';
+import { nodeFiles } from './node-files.ts';
+import { diskOf, isRunning, lockFile, markOf } from './node-machine.ts';
+import { connect, listen, removeWithThread } from './node-sockets.ts';
+import { watch } from './node-watch.ts';
+import type { System } from './system.ts';
 
 export const nodeSystem: System = {
   clock: timeoutClock,

@@ -7,9 +7,9 @@
  */
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { tryOrUndefined } from '../errors.js';
-import { platform } from '../runtime/platform.js';
-import { systemClock, type Timer } from '../time/clock.js';
+import { tryOrUndefined } from '../errors.ts';
+import { platform } from '../runtime/platform.ts';
+import { systemClock, type Timer } from '../time/clock.ts';
 
 /**
  * The delay before a watch starts and before a change is reported. As a result, a short-lived

@@ -3,7 +3,7 @@
  * file cleaner. Data directory locks and shared stores depend on such sockets, because other
  * processes connect to them by path.
  */
-import type { System } from './system.js';
+import type { System } from './system.ts';
 
 export interface PersistentListenerOptions {
   /** Returns the path of the socket that the latest `listen` call created. */

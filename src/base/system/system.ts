@@ -8,8 +8,8 @@
  * `code` such as `ENOENT`.
  */
 import { constants } from 'node:os';
-import type { KeepAlive } from '../runtime/keep-alive.js';
-import type { Clock } from '../time/clock.js';
+import type { KeepAlive } from '../runtime/keep-alive.ts';
+import type { Clock } from '../time/clock.ts';
 
 /** The operating system as seen by one process. */
 export interface System {

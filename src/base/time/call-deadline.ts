@@ -5,9 +5,9 @@
  * A caller can race a promise against the deadline (`race`), poll it (`throwIfReached`), or pass it
  * on as an `AbortSignal` (`signal`).
  */
-import type { Clock, Timer } from './clock.js';
-import { Interruption } from './interruption.js';
-import { onAbort } from './on-abort.js';
+import type { Clock, Timer } from './clock.ts';
+import { Interruption } from './interruption.ts';
+import { onAbort } from './on-abort.ts';
 
 export interface CallDeadlineOptions {
   readonly clock: Pick<Clock, 'setTimer'>;

@@ -3,8 +3,8 @@
  * gets a short grace period, even if the call has been aborted or has timed out. After that, the
  * call's own timeout and signal apply.
  */
-import { CallDeadline } from './call-deadline.js';
-import type { Clock, Timer } from './clock.js';
+import { CallDeadline } from './call-deadline.ts';
+import type { Clock, Timer } from './clock.ts';
 
 /**
  * The minimum time for which a cleanup step is awaited. A healthy store needs less, so even after

@@ -10,12 +10,12 @@
  *
  * Both ignore the fake timers of test frameworks.
  */
-import { Freezes } from './freezes.js';
-import { onAbort } from './on-abort.js';
-import { afterDelay, afterInput, type Cancel } from './real-timers.js';
-import { monotonicMs } from './thread-time.js';
+import { Freezes } from './freezes.ts';
+import { onAbort } from './on-abort.ts';
+import { afterDelay, afterInput, type Cancel } from './real-timers.ts';
+import { monotonicMs } from './thread-time.ts';
 
-export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './real-timers.js';
+export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './real-timers.ts';
 
 /**
  * A source of monotonic time and timers. Functions that have a `clock` option, such as those of

@@ -7,7 +7,7 @@
  * ignored. Skipped time is the amount by which the fake clock has advanced further than the real
  * one.
  */
-import type { Cancel } from './real-timers.js';
+import type { Cancel } from './real-timers.ts';
 
 /** The clock object that Vitest, Sinon and Jest all attach to their fake `setTimeout`. */
 interface FakeClock {

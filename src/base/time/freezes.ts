@@ -7,7 +7,7 @@
  * check runs much too late, the elapsed time that the process did not spend on the CPU counts as
  * frozen. The background timer stops when nobody is waiting.
  */
-import { afterDelay, type Cancel, mainProcess } from './real-timers.js';
+import { afterDelay, type Cancel, mainProcess } from './real-timers.ts';
 
 const checkIntervalMs = 100;
 /** A check that is late by more than this is treated as the end of a freeze. */

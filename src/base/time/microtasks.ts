@@ -3,7 +3,7 @@
  * progress has done so. Node.js drains that queue before it runs a `nextTick` callback that a
  * microtask has queued.
  */
-import { nextTick } from './real-timers.js';
+import { nextTick } from './real-timers.ts';
 
 /** The wait that has yet to queue its tick. All callers until then share it. */
 let nextDrain: Promise<void> | undefined;

@@ -2,7 +2,7 @@
  * A FIFO semaphore that limits how many asynchronous tasks run concurrently. Callers use it to
  * throttle bursts of requests, which could otherwise all time out.
  */
-import { onAbort } from './on-abort.js';
+import { onAbort } from './on-abort.ts';
 
 export class Semaphore {
   #free: number;

@@ -10,8 +10,8 @@
  * match (`adoptTime`).
  */
 import { File } from 'node:buffer';
-import { hasMachineClock } from '../runtime/engine.js';
-import { hrtime } from './real-timers.js';
+import { hasMachineClock } from '../runtime/engine.ts';
+import { hrtime } from './real-timers.ts';
 
 /** Two measurements of the same wall clock offset differ by less than this. */
 const noiseMs = 1;

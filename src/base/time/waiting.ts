@@ -3,10 +3,10 @@
  * cluster state, such as having a leader, are built on `waitUntil` and accept `WaitOptions`.
  */
 
-import { RaftError } from '../errors.js';
-import { abortSignal, decimal, type OptionTable, optional } from '../options/options.js';
-import { CallDeadline } from './call-deadline.js';
-import { type Clock, sleep } from './clock.js';
+import { RaftError } from '../errors.ts';
+import { abortSignal, decimal, type OptionTable, optional } from '../options/options.ts';
+import { CallDeadline } from './call-deadline.ts';
+import { type Clock, sleep } from './clock.ts';
 
 /** The timeout and abort signal for a call that waits. */
 export interface WaitOptions {

@@ -3,11 +3,11 @@
  * directory many times. The formats are a text table for people, and JSON, TAP and JUnit XML for
  * other tools.
  */
-import { fixed } from '../../base/format/figures.js';
-import { escaped as xml } from '../../base/format/markup.js';
-import { spreadOf } from '../../base/format/spread.js';
-import { alignedLines } from '../../base/format/table.js';
-import type { CheckedRun } from './batch-run.js';
+import { fixed } from '../../base/format/figures.ts';
+import { escaped as xml } from '../../base/format/markup.ts';
+import { spreadOf } from '../../base/format/spread.ts';
+import { alignedLines } from '../../base/format/table.ts';
+import type { CheckedRun } from './batch-run.ts';
 
 /** Aggregates the runs of each script, sorted by script name. */
 function outcomesOf(runs: readonly CheckedRun[]) {

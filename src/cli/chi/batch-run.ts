@@ -11,16 +11,16 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { Piscina } from 'piscina';
-import { withoutPreloads } from '../../actor/supervisor/preloads.js';
-import { RaftError } from '../../base/errors.js';
-import { systemClock } from '../../base/time/clock.js';
-import { builtFile, poolOptions } from '../../built-file.js';
-import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.js';
-import { Expectation, type Mismatch } from '../../lab/chistributed/expectation.js';
-import { mistakeText } from '../../lab/chistributed/mistake.js';
-import { firstDifference, lookalikeIn } from '../../lab/text/typography.js';
-import { readInput } from '../input-file.js';
-import { writeFor } from '../output-file.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
+import { RaftError } from '../../base/errors.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { builtFile, poolOptions } from '../../built-file.ts';
+import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.ts';
+import { Expectation, type Mismatch } from '../../lab/chistributed/expectation.ts';
+import { mistakeText } from '../../lab/chistributed/mistake.ts';
+import { firstDifference, lookalikeIn } from '../../lab/text/typography.ts';
+import { readInput } from '../input-file.ts';
+import { writeFor } from '../output-file.ts';
 
 /** A script, with the configuration and expected output found in the same directory. */
 export interface BatchScript {

@@ -6,15 +6,15 @@
  */
 
 import { availableParallelism } from 'node:os';
-import { decimal, flag, integer, optional, optionError, text } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { clusterSeed } from '../../cluster/options.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../define-command.js';
-import { checkOutputFile, prepareOutputDirectory, writeOutput } from '../output-file.js';
-import { createProgress } from '../terminal/progress.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { batchJson, batchJunit, batchTap, batchText } from './batch-report.js';
+import { decimal, flag, integer, optional, optionError, text } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { clusterSeed } from '../../cluster/options.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define } from '../define-command.ts';
+import { checkOutputFile, prepareOutputDirectory, writeOutput } from '../output-file.ts';
+import { createProgress } from '../terminal/progress.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { batchJson, batchJunit, batchTap, batchText } from './batch-report.ts';
 
 const options = {
   repeat: setting(
@@ -91,7 +91,7 @@ async function run(
     throw optionError('--tap', message);
   }
   // Imported lazily to keep the startup of other commands fast.
-  const { findScripts, runBatch } = await import('./batch-run.js');
+  const { findScripts, runBatch } = await import('./batch-run.ts');
   const scripts = await findScripts(folder);
   if (flags.transcripts !== undefined)
     await prepareOutputDirectory('--transcripts', flags.transcripts);

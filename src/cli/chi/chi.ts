@@ -9,13 +9,13 @@
  * `src/lab/chistributed/`. The `batch` subcommand runs a whole directory of scripts.
  */
 
-import { flag, optional } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { clusterSeed } from '../../cluster/options.js';
-import type { CommandMaker } from '../command.js';
-import { define } from '../define-command.js';
-import { batchCommand } from './batch.js';
-import { addChiOptions, type ChiOptions } from './options.js';
+import { flag, optional } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { clusterSeed } from '../../cluster/options.ts';
+import type { CommandMaker } from '../command.ts';
+import { define } from '../define-command.ts';
+import { batchCommand } from './batch.ts';
+import { addChiOptions, type ChiOptions } from './options.ts';
 
 const options = {
   seed: setting('the random seed for election timeouts', optional(clusterSeed)),
@@ -55,7 +55,7 @@ Exit codes:
   commands: [batchCommand],
   run: async ({ seed, virtualTime, ...given }: ValuesOf<typeof options> & ChiOptions, terminal) => {
     // Imported lazily to keep the startup of other commands fast.
-    const { lenientConfiguration, runChi, runtimeOf } = await import('./session.js');
+    const { lenientConfiguration, runChi, runtimeOf } = await import('./session.ts');
     const runtime = runtimeOf({ virtualTime });
     return runChi(terminal, given, { configuration: lenientConfiguration(given), seed, runtime });
   },

@@ -4,10 +4,10 @@
  * tool's options and script commands, and requires a configuration file.
  */
 import { Command } from 'commander';
-import { type CommandContext, runProgram } from '../command.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { addChiOptions, type ChiOptions } from './options.js';
-import { runChi, strictConfiguration } from './session.js';
+import { type CommandContext, runProgram } from '../command.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { addChiOptions, type ChiOptions } from './options.ts';
+import { runChi, strictConfiguration } from './session.ts';
 
 /** Runs `balsa-chistributed` with these arguments and resolves to its exit code. Never rejects. */
 export function runChistributed(args: readonly string[], context: CommandContext): Promise<number> {

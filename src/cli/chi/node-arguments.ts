@@ -5,7 +5,7 @@
  * its own.
  */
 import { parseArgs } from 'node:util';
-import { RaftError } from '../../base/errors.js';
+import { RaftError } from '../../base/errors.ts';
 
 export interface NodeArguments {
   readonly name: string;

@@ -12,10 +12,10 @@
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { whenFreeSync } from '../../base/system/held-files.js';
-import { markOf, mayBeAlive } from '../../storage/directory/process-mark.js';
-import type { NodeArguments } from './node-arguments.js';
+import { RaftError } from '../../base/errors.ts';
+import { whenFreeSync } from '../../base/system/held-files.ts';
+import { markOf, mayBeAlive } from '../../storage/directory/process-mark.ts';
+import type { NodeArguments } from './node-arguments.ts';
 
 /** Creates and returns the node's directory, and removes those left by brokers that have exited. */
 export function openNodeDirectory(node: NodeArguments, brokerPid: number = process.ppid): string {

@@ -4,12 +4,12 @@
  * go on to read standard input, and exits with 1 if a line could not be run.
  */
 
-import { flag, optional } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { clusterSeed } from '../../cluster/options.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../define-command.js';
-import { addConfigOptions, type ConfigOptions } from './options.js';
+import { flag, optional } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { clusterSeed } from '../../cluster/options.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define } from '../define-command.ts';
+import { addConfigOptions, type ConfigOptions } from './options.ts';
 
 const options = {
   seed: setting('the random seed for election timeouts', optional(clusterSeed)),
@@ -53,7 +53,7 @@ Exit codes:
   ) => {
     // Imported lazily to keep the startup of other commands fast.
     const { linesOfStandardInput, reportMistakes, runFor, runtimeOf } = await import(
-      './session.js'
+      './session.ts'
     );
     const isGiven = configFile !== undefined || config !== undefined;
     const result = await runFor(terminal, {

@@ -8,24 +8,24 @@
  * end.
  */
 import { existsSync } from 'node:fs';
-import { RaftError } from '../../base/errors.js';
-import type { ConfigurationSource } from '../../lab/chistributed/configuration.js';
-import { type Mistake, mistakeText } from '../../lab/chistributed/mistake.js';
-import type { ChiOutput } from '../../lab/chistributed/printer.js';
+import { RaftError } from '../../base/errors.ts';
+import type { ConfigurationSource } from '../../lab/chistributed/configuration.ts';
+import { type Mistake, mistakeText } from '../../lab/chistributed/mistake.ts';
+import type { ChiOutput } from '../../lab/chistributed/printer.ts';
 import {
   type Complete,
   type RunScriptOptions,
   type RunScriptResult,
   runScript,
-} from '../../lab/chistributed/run-script.js';
-import type { Runtime } from '../../lab/chistributed/runtime.js';
-import { SimulatedRuntime } from '../../lab/chistributed/simulated.js';
-import { ThreadRuntime } from '../../lab/chistributed/threads.js';
-import { linesOf, TextError } from '../../lab/text/line-reader.js';
-import { readInput } from '../input-file.js';
-import { Shell } from '../terminal/shell.js';
-import type { Output, Terminal } from '../terminal/terminal.js';
-import type { ChiOptions } from './options.js';
+} from '../../lab/chistributed/run-script.ts';
+import type { Runtime } from '../../lab/chistributed/runtime.ts';
+import { SimulatedRuntime } from '../../lab/chistributed/simulated.ts';
+import { ThreadRuntime } from '../../lab/chistributed/threads.ts';
+import { linesOf, TextError } from '../../lab/text/line-reader.ts';
+import { readInput } from '../input-file.ts';
+import { Shell } from '../terminal/shell.ts';
+import type { Output, Terminal } from '../terminal/terminal.ts';
+import type { ChiOptions } from './options.ts';
 
 /** Chooses where a script's nodes run: in the simulator, or on real threads. */
 export function runtimeOf({ virtualTime }: { readonly virtualTime: boolean }): Runtime {

@@ -9,22 +9,22 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { decimal, type Option, optional, text } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { readHistoryFile } from '../../lab/check/history.js';
-import { checkHistory } from '../../lab/check/history-check.js';
-import { withInitialValue } from '../../lab/check/initial-value.js';
-import { type Json, parseJson } from '../../lab/check/json.js';
-import type { Operation } from '../../lab/check/operation.js';
-import type { PageHistory } from '../../lab/check/page/history-page.js';
-import { stopwatch } from '../../lab/measure/stopwatch.js';
-import { reportProgress } from '../check-process.js';
-import { type CommandMaker, exitCode, failureOf } from '../command.js';
-import { define } from '../define-command.js';
-import { readFaultsAndLeaders } from '../fault-list.js';
-import { rejectSpecialFile } from '../input-file.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { decimal, type Option, optional, text } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { readHistoryFile } from '../../lab/check/history.ts';
+import { checkHistory } from '../../lab/check/history-check.ts';
+import { withInitialValue } from '../../lab/check/initial-value.ts';
+import { type Json, parseJson } from '../../lab/check/json.ts';
+import type { Operation } from '../../lab/check/operation.ts';
+import type { PageHistory } from '../../lab/check/page/history-page.ts';
+import { stopwatch } from '../../lab/measure/stopwatch.ts';
+import { reportProgress } from '../check-process.ts';
+import { type CommandMaker, exitCode, failureOf } from '../command.ts';
+import { define } from '../define-command.ts';
+import { readFaultsAndLeaders } from '../fault-list.ts';
+import { rejectSpecialFile } from '../input-file.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import {
   type CheckedHistory,
   exitCodeOf,
@@ -32,7 +32,7 @@ import {
   verdictLine,
   worstOf,
   writePage,
-} from '../verdict.js';
+} from '../verdict.ts';
 
 /** The option that limits how long the checker may spend on one history, in seconds. */
 export const checkSeconds: Option<number> = decimal({ min: 0.001, max: 1_000_000, default: 60 });

@@ -3,11 +3,11 @@
  * V8 bytecode in the package directory. Node threads then start faster, because they skip
  * compilation. The bytecode is valid only for the current versions of balsa and Node.js.
  */
-import { RaftError } from '../../base/errors.js';
-import { assertNodeJs } from '../../base/runtime/engine.js';
-import { writeBytecode } from '../../replica/node/node-script.js';
-import type { CommandMaker } from '../command.js';
-import { define } from '../define-command.js';
+import { RaftError } from '../../base/errors.ts';
+import { assertNodeJs } from '../../base/runtime/engine.ts';
+import { writeBytecode } from '../../replica/node/node-script.ts';
+import type { CommandMaker } from '../command.ts';
+import { define } from '../define-command.ts';
 
 export const compileCommand: CommandMaker = define({
   name: 'compile',

@@ -8,23 +8,23 @@
  * (change data) or `--control` (also inject faults) is given.
  */
 
-import { isRaftError } from '../../base/errors.js';
-import { flag, optional, text } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { printable } from '../../base/runtime/printable.js';
-import { createCluster } from '../../cluster/create-cluster.js';
-import { clusterIn } from '../../cluster/directories/stored-cluster.js';
-import { clusterSeed, clusterSize } from '../../cluster/options.js';
-import type { ClusterOptions } from '../../cluster/public-options.js';
-import { portOption } from '../../lab/live/dashboard.js';
-import { checkPort } from '../../lab/live/server.js';
-import type { Access } from '../../lab/recording/store-view.js';
-import type { CommandMaker } from '../command.js';
-import { define } from '../define-command.js';
-import { rejectAddress } from '../open-directory.js';
-import { showLivePage, untilInterrupted } from '../pages/live-page.js';
-import { attach, controlFlag } from '../running-cluster.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { isRaftError } from '../../base/errors.ts';
+import { flag, optional, text } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { createCluster } from '../../cluster/create-cluster.ts';
+import { clusterIn } from '../../cluster/directories/stored-cluster.ts';
+import { clusterSeed, clusterSize } from '../../cluster/options.ts';
+import type { ClusterOptions } from '../../cluster/public-options.ts';
+import { portOption } from '../../lab/live/dashboard.ts';
+import { checkPort } from '../../lab/live/server.ts';
+import type { Access } from '../../lab/recording/store-view.ts';
+import type { CommandMaker } from '../command.ts';
+import { define } from '../define-command.ts';
+import { rejectAddress } from '../open-directory.ts';
+import { showLivePage, untilInterrupted } from '../pages/live-page.ts';
+import { attach, controlFlag } from '../running-cluster.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 const options = {
   nodes: setting(

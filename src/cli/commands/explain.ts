@@ -8,12 +8,12 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { describe, flag, nameAdvice, optionError } from '../../base/options/options.js';
-import { setting } from '../../base/options/setting.js';
-import { builtFile } from '../../built-file.js';
-import type { CommandMaker } from '../command.js';
-import { define } from '../define-command.js';
-import type { Output, Terminal } from '../terminal/terminal.js';
+import { describe, flag, nameAdvice, optionError } from '../../base/options/options.ts';
+import { setting } from '../../base/options/setting.ts';
+import { builtFile } from '../../built-file.ts';
+import type { CommandMaker } from '../command.ts';
+import { define } from '../define-command.ts';
+import type { Output, Terminal } from '../terminal/terminal.ts';
 
 /** The lines of the legend. Each is shown only if the transcript contains its notation. */
 const legend: readonly (readonly [notation: RegExp, line: string])[] = [

@@ -11,43 +11,43 @@
  * of a closed one. It starts no node.
  */
 
-import { type ErrorCode, isRaftError, RaftError, tryOrUndefined } from '../../base/errors.js';
-import { counted } from '../../base/format/figures.js';
-import { flag, integer, text } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { printable } from '../../base/runtime/printable.js';
-import { checkBackupPath } from '../../cluster/backups/backup-path.js';
+import { type ErrorCode, isRaftError, RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { counted } from '../../base/format/figures.ts';
+import { flag, integer, text } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { checkBackupPath } from '../../cluster/backups/backup-path.ts';
 import {
   bootstrapFromBackup,
   openBackup,
   replaceWithBackup,
-} from '../../cluster/backups/restore.js';
-import { exportStoredSnapshot } from '../../cluster/backups/stored-export.js';
-import { inSteps } from '../../cluster/directories/in-steps.js';
-import type { Layout } from '../../cluster/directories/layout.js';
-import { assertUnchanged, surveyAt } from '../../cluster/directories/lookup.js';
-import { checkNewStore } from '../../cluster/directories/new-store.js';
+} from '../../cluster/backups/restore.ts';
+import { exportStoredSnapshot } from '../../cluster/backups/stored-export.ts';
+import { inSteps } from '../../cluster/directories/in-steps.ts';
+import type { Layout } from '../../cluster/directories/layout.ts';
+import { assertUnchanged, surveyAt } from '../../cluster/directories/lookup.ts';
+import { checkNewStore } from '../../cluster/directories/new-store.ts';
 import {
   clusterIn,
   type StoredCluster,
   storedClusterIn,
-} from '../../cluster/directories/stored-cluster.js';
-import { resolveStored } from '../../cluster/directories/stored-nodes.js';
-import { clusterSize } from '../../cluster/options.js';
-import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import { actAsOwner } from '../../storage/directory/directory-owner.js';
-import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
-import { hasDataError } from '../../storage/directory/restore.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { pathsOfBackup } from '../../storage/snapshot/backup-file.js';
-import type { CommandMaker } from '../command.js';
-import { define } from '../define-command.js';
-import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';
-import { openDirectory, rejectAddress } from '../open-directory.js';
-import { rejectUnrelatedFile } from '../output-file.js';
-import type { CallLimit } from '../running-cluster.js';
-import { exportRunning } from '../running-export.js';
-import { incompleteExportError, rejectIfNewerBackup, type Shortfall } from '../stale-export.js';
+} from '../../cluster/directories/stored-cluster.ts';
+import { resolveStored } from '../../cluster/directories/stored-nodes.ts';
+import { clusterSize } from '../../cluster/options.ts';
+import { lockDirectories } from '../../storage/directory/directory-lock.ts';
+import { actAsOwner } from '../../storage/directory/directory-owner.ts';
+import { checkCodec, checkMachines } from '../../storage/directory/identity.ts';
+import { hasDataError } from '../../storage/directory/restore.ts';
+import { readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { pathsOfBackup } from '../../storage/snapshot/backup-file.ts';
+import type { CommandMaker } from '../command.ts';
+import { define } from '../define-command.ts';
+import { flagsFor, machineFlags, modulesFor } from '../machine-flags.ts';
+import { openDirectory, rejectAddress } from '../open-directory.ts';
+import { rejectUnrelatedFile } from '../output-file.ts';
+import type { CallLimit } from '../running-cluster.ts';
+import { exportRunning } from '../running-export.ts';
+import { incompleteExportError, rejectIfNewerBackup, type Shortfall } from '../stale-export.ts';
 
 const exportCommand = define({
   name: 'export',

@@ -10,20 +10,20 @@
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { describe, optionError } from '../../base/options/options.js';
-import { printable } from '../../base/runtime/printable.js';
-import { nodeSystem as system } from '../../base/system/node-system.js';
-import type { ProcessIdentity } from '../../base/system/system.js';
-import { actAsOwner } from '../../storage/directory/directory-owner.js';
-import { identityPath } from '../../storage/directory/identity.js';
-import { nodeFileSystem } from '../../storage/file-system/file-system.js';
-import { claimsIn } from '../../storage/owner/claim.js';
-import { whyLocked } from '../../storage/owner/lock.js';
-import { revokeClaims } from '../../storage/owner/revocation.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import type { CommandMaker } from '../command.js';
-import { define } from '../define-command.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { describe, optionError } from '../../base/options/options.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { nodeSystem as system } from '../../base/system/node-system.ts';
+import type { ProcessIdentity } from '../../base/system/system.ts';
+import { actAsOwner } from '../../storage/directory/directory-owner.ts';
+import { identityPath } from '../../storage/directory/identity.ts';
+import { nodeFileSystem } from '../../storage/file-system/file-system.ts';
+import { claimsIn } from '../../storage/owner/claim.ts';
+import { whyLocked } from '../../storage/owner/lock.ts';
+import { revokeClaims } from '../../storage/owner/revocation.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import type { CommandMaker } from '../command.ts';
+import { define } from '../define-command.ts';
 
 export const unlockCommand: CommandMaker = define({
   name: 'unlock',

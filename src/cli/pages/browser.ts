@@ -9,8 +9,8 @@ import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { platform } from '../../base/runtime/platform.js';
-import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
+import { platform } from '../../base/runtime/platform.ts';
+import { ScratchDirectory } from '../../lab/measure/scratch-directory.ts';
 
 /**
  * Runs the platform's opener, and calls `onFailure` if that fails. Dispose of the result to remove

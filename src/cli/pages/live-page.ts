@@ -2,10 +2,10 @@
  * Serves the live web dashboard for a CLI command's cluster: starts the server, prints its URL,
  * optionally opens a browser, and waits for Ctrl-C.
  */
-import { type PageOptions, servePage } from '../../lab/live/dashboard.js';
-import type { LiveCluster } from '../../lab/live/live-cluster.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { openBrowser } from './browser.js';
+import { type PageOptions, servePage } from '../../lab/live/dashboard.ts';
+import type { LiveCluster } from '../../lab/live/live-cluster.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { openBrowser } from './browser.ts';
 
 export interface LivePageOptions {
   /** The port to listen on, or 0 for any free port. */

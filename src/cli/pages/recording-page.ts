@@ -3,13 +3,13 @@
  * recording of a run as one self-contained HTML file, which can be played back offline or shared.
  */
 
-import { optional, text } from '../../base/options/options.js';
-import { type Setting, setting } from '../../base/options/setting.js';
-import type { Json } from '../../lab/check/json.js';
-import { webPage } from '../../lab/check/page/web-page.js';
-import type { PageData } from '../../lab/recording/live.js';
-import type { Recording } from '../../lab/recording/recording.js';
-import { writeOutput } from '../output-file.js';
+import { optional, text } from '../../base/options/options.ts';
+import { type Setting, setting } from '../../base/options/setting.ts';
+import type { Json } from '../../lab/check/json.ts';
+import { webPage } from '../../lab/check/page/web-page.ts';
+import type { PageData } from '../../lab/recording/live.ts';
+import type { Recording } from '../../lab/recording/recording.ts';
+import { writeOutput } from '../output-file.ts';
 
 export const pageSetting: Setting<string | undefined> = setting(
   'write a recording of the run to this HTML file, for viewing in a browser',

@@ -9,14 +9,14 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { systemClock } from '../../base/time/clock.js';
-import { callEvents, loadEvents } from '../../lab/recording/events.js';
-import type { RecordedEvent } from '../../lab/recording/recording.js';
-import { exitCode } from '../command.js';
-import { readGeneratedFile } from '../input-file.js';
-import { writeFor } from '../output-file.js';
-import { type CheckedHistory, verdictLine } from '../verdict.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { callEvents, loadEvents } from '../../lab/recording/events.ts';
+import type { RecordedEvent } from '../../lab/recording/recording.ts';
+import { exitCode } from '../command.ts';
+import { readGeneratedFile } from '../input-file.ts';
+import { writeFor } from '../output-file.ts';
+import { type CheckedHistory, verdictLine } from '../verdict.ts';
 
 /** This name is part of the saved format, and recordings from earlier releases use it too. */
 const fileName = 'shots.jsonl';

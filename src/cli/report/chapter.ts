@@ -6,10 +6,10 @@
  * (`ExperimentContext`), runs its measurements and returns a `Chapter`. The functions below render
  * figures, plots, tables, paragraphs and verdicts.
  */
-import { type Markup, markup } from '../../base/format/markup.js';
-import { drawLinePlot, type LinePlot } from '../../base/format/plot/line-plot.js';
-import { drawPlot, type Plot, plotWidth } from '../../base/format/plot/plot.js';
-import type { Table } from '../../base/format/table.js';
+import { type Markup, markup } from '../../base/format/markup.ts';
+import { drawLinePlot, type LinePlot } from '../../base/format/plot/line-plot.ts';
+import { drawPlot, type Plot, plotWidth } from '../../base/format/plot/plot.ts';
+import type { Table } from '../../base/format/table.ts';
 
 /** How much a report measures. The `--length` flag selects one of several presets. */
 export interface Effort {

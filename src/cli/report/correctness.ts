@@ -6,15 +6,15 @@
 import { createReadStream } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { count, counted } from '../../base/format/figures.js';
-import { markup } from '../../base/format/markup.js';
-import { readHistory } from '../../lab/check/history.js';
-import type { NemesisName } from '../../lab/faults/fault-plan.js';
-import { runBalsa } from '../../lab/measure/balsa-process.js';
-import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
-import { exitCode } from '../command.js';
-import { readFaultsAndLeaders } from '../fault-list.js';
+import { RaftError } from '../../base/errors.ts';
+import { count, counted } from '../../base/format/figures.ts';
+import { markup } from '../../base/format/markup.ts';
+import { readHistory } from '../../lab/check/history.ts';
+import type { NemesisName } from '../../lab/faults/fault-plan.ts';
+import { runBalsa } from '../../lab/measure/balsa-process.ts';
+import { ScratchDirectory } from '../../lab/measure/scratch-directory.ts';
+import { exitCode } from '../command.ts';
+import { readFaultsAndLeaders } from '../fault-list.ts';
 import {
   type Chapter,
   type ExperimentContext,
@@ -22,7 +22,7 @@ import {
   prose,
   tableMarkup,
   verdictMarkup,
-} from './chapter.js';
+} from './chapter.ts';
 
 /** The `--nemesis` value of each run. All kinds of membership change share the `member` run. */
 type RunName = Exclude<NemesisName, `member-${string}`> | 'member' | 'all';

@@ -7,10 +7,10 @@
  * inserts `Markup` values as they are.
  */
 
-import { Markup, markup } from '../../base/format/markup.js';
-import { plotStyle } from '../../base/format/plot/plot-style.js';
-import { webFile } from '../../lab/check/page/web-page.js';
-import { type Chapter, prose, verdictMarkup } from './chapter.js';
+import { Markup, markup } from '../../base/format/markup.ts';
+import { plotStyle } from '../../base/format/plot/plot-style.ts';
+import { webFile } from '../../lab/check/page/web-page.ts';
+import { type Chapter, prose, verdictMarkup } from './chapter.ts';
 
 /** The report's front matter: when, where and how it was produced. */
 export interface FrontMatter {

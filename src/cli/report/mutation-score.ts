@@ -8,7 +8,7 @@
  * written for that bug.
  */
 import { readFileSync } from 'node:fs';
-import { builtFile } from '../../built-file.js';
+import { builtFile } from '../../built-file.ts';
 
 export interface MutationScore {
   /** The maximum number of seeds that were run for each bug. */

@@ -8,12 +8,12 @@
  * `docs/internals/mutation-tests.json`, which also lists the commits, rather than running them.
  */
 import { availableParallelism } from 'node:os';
-import { count } from '../../base/format/figures.js';
-import { type Markup, markup } from '../../base/format/markup.js';
-import type { Plot } from '../../base/format/plot/plot.js';
-import { runSwarm } from '../sim/sim.js';
-import { swarmText } from '../sim/summary.js';
-import { createOutput } from '../terminal/terminal.js';
+import { count } from '../../base/format/figures.ts';
+import { type Markup, markup } from '../../base/format/markup.ts';
+import type { Plot } from '../../base/format/plot/plot.ts';
+import { runSwarm } from '../sim/sim.ts';
+import { swarmText } from '../sim/summary.ts';
+import { createOutput } from '../terminal/terminal.ts';
 import {
   type Chapter,
   type ExperimentContext,
@@ -22,8 +22,8 @@ import {
   prose,
   tableMarkup,
   verdictMarkup,
-} from './chapter.js';
-import { isCaught, methodOf, readScore, type ScoredBug } from './mutation-score.js';
+} from './chapter.ts';
+import { isCaught, methodOf, readScore, type ScoredBug } from './mutation-score.ts';
 
 export async function mutationTests(context: ExperimentContext): Promise<Chapter> {
   const { effort, seed, signal, reportProgress, origin } = context;

@@ -7,11 +7,11 @@ import { accessSync, constants } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { whenFree } from '../../base/system/held-files.js';
-import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
-import { exitCode } from '../command.js';
-import { writeFor } from '../output-file.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { whenFree } from '../../base/system/held-files.ts';
+import { ScratchDirectory } from '../../lab/measure/scratch-directory.ts';
+import { exitCode } from '../command.ts';
+import { writeFor } from '../output-file.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 const names = [
   ...['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable', 'chrome'],

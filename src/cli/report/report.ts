@@ -14,26 +14,26 @@ import {
   optional,
   optionError,
   text,
-} from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { clusterSeed, resolveOptions } from '../../cluster/options.js';
-import { describeCommit, describeMachine } from '../../lab/measure/machine.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../define-command.js';
-import { checkOutputFile, writeOutput } from '../output-file.js';
-import { createProgress } from '../terminal/progress.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { runStep, worstOf } from '../verdict.js';
-import { version } from '../version.js';
-import type { Chapter, Effort, Experiment, ExperimentContext } from './chapter.js';
-import { correctness } from './correctness.js';
-import { documentOf } from './document.js';
-import { mutationTests } from './mutation-tests.js';
-import { paper } from './paper/paper.js';
-import { writePdf } from './pdf.js';
-import { scripts } from './scripts.js';
-import { downtime, reelection, speed } from './speed.js';
+} from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { clusterSeed, resolveOptions } from '../../cluster/options.ts';
+import { describeCommit, describeMachine } from '../../lab/measure/machine.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define } from '../define-command.ts';
+import { checkOutputFile, writeOutput } from '../output-file.ts';
+import { createProgress } from '../terminal/progress.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { runStep, worstOf } from '../verdict.ts';
+import { version } from '../version.ts';
+import type { Chapter, Effort, Experiment, ExperimentContext } from './chapter.ts';
+import { correctness } from './correctness.ts';
+import { documentOf } from './document.ts';
+import { mutationTests } from './mutation-tests.ts';
+import { paper } from './paper/paper.ts';
+import { writePdf } from './pdf.ts';
+import { scripts } from './scripts.ts';
+import { downtime, reelection, speed } from './speed.ts';
 
 /**
  * The experiments in report order. `share` is each one's approximate relative duration, for the

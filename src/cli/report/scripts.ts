@@ -7,10 +7,10 @@
 import { readFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { seconds } from '../../base/format/figures.js';
-import { type Markup, markup } from '../../base/format/markup.js';
-import { builtFile } from '../../built-file.js';
-import type { CheckedRun } from '../chi/batch-run.js';
+import { seconds } from '../../base/format/figures.ts';
+import { type Markup, markup } from '../../base/format/markup.ts';
+import { builtFile } from '../../built-file.ts';
+import type { CheckedRun } from '../chi/batch-run.ts';
 import {
   type Chapter,
   type ExperimentContext,
@@ -18,7 +18,7 @@ import {
   prose,
   tableMarkup,
   verdictMarkup,
-} from './chapter.js';
+} from './chapter.ts';
 
 /** Scripts spend most of their time waiting, so several can run concurrently. */
 const parallel = 4;
@@ -26,7 +26,7 @@ const limitSeconds = 300;
 
 export async function scripts(context: ExperimentContext): Promise<Chapter> {
   const { effort, seed, signal, reportProgress, origin } = context;
-  const { findScripts, runBatch } = await import('../chi/batch-run.js');
+  const { findScripts, runBatch } = await import('../chi/batch-run.ts');
   const folder = fileURLToPath(builtFile('../examples/chistributed'));
   const found = await findScripts(folder);
   const virtualTime = !effort.hasLiveScripts;

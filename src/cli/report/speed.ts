@@ -4,15 +4,15 @@
  * `benchmarks/` and returns a chapter with its plots, table and headline number.
  */
 
-import { downtime as downtimeBenchmark } from '../../../benchmarks/downtime.js';
-import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
-import { reelection as reelectionBenchmark } from '../../../benchmarks/reelection.js';
-import { type MeasuredExample, measureExamples } from '../../../benchmarks/report/runs.js';
-import { throughput } from '../../../benchmarks/throughput.js';
-import { count } from '../../base/format/figures.js';
-import { type Markup, markup } from '../../base/format/markup.js';
-import type { Plot, PlotMark } from '../../base/format/plot/plot.js';
-import { withoutEmpty } from '../../base/format/table.js';
+import { downtime as downtimeBenchmark } from '../../../benchmarks/downtime.ts';
+import type { Benchmark } from '../../../benchmarks/harness/benchmark.ts';
+import { reelection as reelectionBenchmark } from '../../../benchmarks/reelection.ts';
+import { type MeasuredExample, measureExamples } from '../../../benchmarks/report/runs.ts';
+import { throughput } from '../../../benchmarks/throughput.ts';
+import { count } from '../../base/format/figures.ts';
+import { type Markup, markup } from '../../base/format/markup.ts';
+import type { Plot, PlotMark } from '../../base/format/plot/plot.ts';
+import { withoutEmpty } from '../../base/format/table.ts';
 import {
   type Chapter,
   type ExperimentContext,
@@ -20,7 +20,7 @@ import {
   plotMarkup,
   prose,
   tableMarkup,
-} from './chapter.js';
+} from './chapter.ts';
 
 export async function reelection(context: ExperimentContext): Promise<Chapter> {
   const { trials } = context.effort;

@@ -11,21 +11,21 @@
 
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../../base/errors.js';
-import { counted } from '../../base/format/figures.js';
-import { flag } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { type LoggedLine, type PlaybackDivergence, playBack } from '../../lab/sim/playback.js';
-import { PlaybackProbe } from '../../lab/sim/recording/playback-probe.js';
-import type { InputRecord } from '../../replica/input-log/input-log.js';
-import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../define-command.js';
-import { readGeneratedFile } from '../input-file.js';
-import { checkOutputFile } from '../output-file.js';
-import { pageSetting, writeRecording } from '../pages/recording-page.js';
-import { readEvents } from '../pages/run-events.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { RaftError } from '../../base/errors.ts';
+import { counted } from '../../base/format/figures.ts';
+import { flag } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { type LoggedLine, type PlaybackDivergence, playBack } from '../../lab/sim/playback.ts';
+import { PlaybackProbe } from '../../lab/sim/recording/playback-probe.ts';
+import type { InputRecord } from '../../replica/input-log/input-log.ts';
+import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define } from '../define-command.ts';
+import { readGeneratedFile } from '../input-file.ts';
+import { checkOutputFile } from '../output-file.ts';
+import { pageSetting, writeRecording } from '../pages/recording-page.ts';
+import { readEvents } from '../pages/run-events.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 const options = { json: setting('print one JSON object', flag(false)), html: pageSetting };
 

@@ -5,16 +5,16 @@
  * recording.
  */
 
-import { flag, integer, type Option } from '../../base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../base/options/setting.js';
-import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
-import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
-import { drawScenario, type SwarmKind } from '../../lab/sim/swarm/swarm.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define, parseArgument } from '../define-command.js';
-import { checkOutputFile } from '../output-file.js';
-import { pageSetting, writeRecording } from '../pages/recording-page.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { flag, integer, type Option } from '../../base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../../base/options/setting.ts';
+import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.ts';
+import { type RunResult, runScenario } from '../../lab/sim/simulation.ts';
+import { drawScenario, type SwarmKind } from '../../lab/sim/swarm/swarm.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define, parseArgument } from '../define-command.ts';
+import { checkOutputFile } from '../output-file.ts';
+import { pageSetting, writeRecording } from '../pages/recording-page.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 /**
  * Flags that select the family of scenarios. The same seed yields a different scenario with each.

@@ -8,21 +8,21 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { counted } from '../../base/format/figures.js';
-import { integer, text } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { recordScenario } from '../../lab/sim/recording/recorded-run.js';
-import { testSource, timelineOf } from '../../lab/sim/report.js';
-import { shrinkScenario } from '../../lab/sim/shrink.js';
-import { runScenario } from '../../lab/sim/simulation.js';
-import { drawScenario } from '../../lab/sim/swarm/swarm.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define, parseArgument } from '../define-command.js';
-import { prepareOutputDirectory } from '../output-file.js';
-import { writeRecording } from '../pages/recording-page.js';
-import { createProgress } from '../terminal/progress.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { seedOption, swarmSettings } from './replay.js';
+import { counted } from '../../base/format/figures.ts';
+import { integer, text } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { recordScenario } from '../../lab/sim/recording/recorded-run.ts';
+import { testSource, timelineOf } from '../../lab/sim/report.ts';
+import { shrinkScenario } from '../../lab/sim/shrink.ts';
+import { runScenario } from '../../lab/sim/simulation.ts';
+import { drawScenario } from '../../lab/sim/swarm/swarm.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define, parseArgument } from '../define-command.ts';
+import { prepareOutputDirectory } from '../output-file.ts';
+import { writeRecording } from '../pages/recording-page.ts';
+import { createProgress } from '../terminal/progress.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { seedOption, swarmSettings } from './replay.ts';
 
 const options = {
   ...swarmSettings,

@@ -8,20 +8,20 @@
  * seed, and `playback` replays a run recorded on real threads.
  */
 import { availableParallelism } from 'node:os';
-import { decimal, flag, integer, type Option, optional } from '../../base/options/options.js';
-import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { systemClock } from '../../base/time/clock.js';
-import { runSeeds, type SeedRange } from '../../lab/sim/seed-pool.js';
-import type { SeedReport } from '../../lab/sim/simulation.js';
-import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
-import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../define-command.js';
-import { createProgress } from '../terminal/progress.js';
-import type { Terminal } from '../terminal/terminal.js';
-import { playbackCommand } from './playback.js';
-import { replayCommand, seedMax, swarmSettings } from './replay.js';
-import { shrinkCommand } from './shrink.js';
-import { type SwarmResult, swarmJson, swarmText } from './summary.js';
+import { decimal, flag, integer, type Option, optional } from '../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../base/options/setting.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { runSeeds, type SeedRange } from '../../lab/sim/seed-pool.ts';
+import type { SeedReport } from '../../lab/sim/simulation.ts';
+import type { SwarmKind } from '../../lab/sim/swarm/swarm.ts';
+import { type CommandMaker, exitCode } from '../command.ts';
+import { define } from '../define-command.ts';
+import { createProgress } from '../terminal/progress.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { playbackCommand } from './playback.ts';
+import { replayCommand, seedMax, swarmSettings } from './replay.ts';
+import { shrinkCommand } from './shrink.ts';
+import { type SwarmResult, swarmJson, swarmText } from './summary.ts';
 
 const freshSeeds = 300;
 

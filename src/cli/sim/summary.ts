@@ -3,10 +3,10 @@
  * each of which generates one simulated cluster with its own load and faults. The summary gives the
  * totals and, if a seed failed, the command that replays it.
  */
-import { counted } from '../../base/format/figures.js';
-import type { SeedReport } from '../../lab/sim/simulation.js';
-import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
-import type { Output } from '../terminal/terminal.js';
+import { counted } from '../../base/format/figures.ts';
+import type { SeedReport } from '../../lab/sim/simulation.ts';
+import type { SwarmKind } from '../../lab/sim/swarm/swarm.ts';
+import type { Output } from '../terminal/terminal.ts';
 
 /** The combined results of a range of seeds. */
 export interface SwarmResult extends SwarmKind {

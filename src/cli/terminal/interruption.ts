@@ -8,9 +8,9 @@
  * temporary directories (`ScratchDirectory`).
  */
 import { constants } from 'node:os';
-import { platform } from '../../base/runtime/platform.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import { exitCode } from '../command.js';
+import { platform } from '../../base/runtime/platform.ts';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import { exitCode } from '../command.ts';
 
 /**
  * How long a graceful shutdown may take. Closing a cluster stops its threads one by one, and

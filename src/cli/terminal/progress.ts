@@ -3,7 +3,7 @@
  * output is a terminal.
  */
 import { SingleBar } from 'cli-progress';
-import type { Output } from './terminal.js';
+import type { Output } from './terminal.ts';
 
 export interface ProgressBar extends Disposable {
   /** Updates the bar. `done` is a fraction from 0 to 1, and `what` describes the current step. */

@@ -4,8 +4,8 @@
  * when the screen is disposed or the process exits.
  */
 import { stripVTControlCharacters } from 'node:util';
-import type { TopSize } from '../commands/top/top-view.js';
-import { interruptSelf } from './interruption.js';
+import type { TopSize } from '../commands/top/top-view.ts';
+import { interruptSelf } from './interruption.ts';
 
 /** The parts of standard input and output that a `Screen` uses. */
 export interface ScreenStreams {

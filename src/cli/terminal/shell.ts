@@ -4,8 +4,8 @@
  * output from garbling the line being typed.
  */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
-import type { Complete } from '../../lab/chistributed/run-script.js';
-import { interruptSelf } from './interruption.js';
+import type { Complete } from '../../lab/chistributed/run-script.ts';
+import { interruptSelf } from './interruption.ts';
 
 const prompt = '> ';
 const historySize = 1_000;

@@ -3,8 +3,8 @@
  * is not tied to a single call: watches, and the _holds_ that ask the nodes to keep old revisions
  * for scans and transactions. `ClientWatches` implements it.
  */
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { NodeId } from '../../raft/index.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { NodeId } from '../../raft/index.ts';
 
 /** `Requests` calls these methods to deliver frames and to report changes among the nodes. */
 export interface Background {

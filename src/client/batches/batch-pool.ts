@@ -7,8 +7,8 @@
  * exist, and are freed by the same garbage collection that would have freed them anyway.
  */
 
-import { type ClientBounds, clientBounds } from '../bounds.js';
-import type { Batch } from './batch.js';
+import { type ClientBounds, clientBounds } from '../bounds.ts';
+import type { Batch } from './batch.ts';
 
 /** Smaller buffers are not pooled, because Node.js allocates them from its own slab. */
 const leastBytes = 2 ** 12;

@@ -15,21 +15,21 @@
  * bytes and the same serial numbers, and is applied only once (dissertation §6.3).
  */
 
-import type { WriteResult } from '../../api/store.js';
-import { Attempts } from '../../api/write-outcome.js';
-import type { FailedOutcome } from '../../base/errors.js';
-import type { Prng } from '../../base/prng.js';
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { BatchWriter } from '../../protocol/batch-writer.js';
-import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
-import type { Consistency, RejectionReason } from '../../protocol/frames.js';
-import type { Outcome } from '../../protocol/outcome.js';
-import type { ResponseReader } from '../../protocol/response.js';
-import { EncodedValue } from '../../protocol/value.js';
-import type { NodeId } from '../../raft/index.js';
-import type { Backlog } from './backlog.js';
-import { BatchQueue } from './batch-queue.js';
-import { ClientSession, type InternalCommand } from './client-session.js';
+import type { WriteResult } from '../../api/store.ts';
+import { Attempts } from '../../api/write-outcome.ts';
+import type { FailedOutcome } from '../../base/errors.ts';
+import type { Prng } from '../../base/prng.ts';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import { BatchWriter } from '../../protocol/batch-writer.ts';
+import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.ts';
+import type { Consistency, RejectionReason } from '../../protocol/frames.ts';
+import type { Outcome } from '../../protocol/outcome.ts';
+import type { ResponseReader } from '../../protocol/response.ts';
+import { EncodedValue } from '../../protocol/value.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { Backlog } from './backlog.ts';
+import { BatchQueue } from './batch-queue.ts';
+import { ClientSession, type InternalCommand } from './client-session.ts';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;

@@ -9,20 +9,20 @@
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
-import { overloaded } from '../../api/client-limits.js';
-import { keyText } from '../../api/key-range.js';
-import type { Key } from '../../api/store.js';
-import { stopped } from '../../api/store-errors.js';
-import { tooLarge } from '../../api/write-limits.js';
-import { failureOf } from '../../api/write-outcome.js';
-import type { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { BatchWriter } from '../../protocol/batch-writer.js';
-import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
-import { commandsMaxOf } from '../../protocol/custom-machine.js';
-import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
-import { moveBytesMax } from '../../protocol/prefix.js';
-import type { Value } from '../../protocol/value.js';
+import { overloaded } from '../../api/client-limits.ts';
+import { keyText } from '../../api/key-range.ts';
+import type { Key } from '../../api/store.ts';
+import { stopped } from '../../api/store-errors.ts';
+import { tooLarge } from '../../api/write-limits.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import type { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { BatchWriter } from '../../protocol/batch-writer.ts';
+import { batchHeaderBytes, op, opName } from '../../protocol/command.ts';
+import { commandsMaxOf } from '../../protocol/custom-machine.ts';
+import { consistencyCode, readHeaderBytes } from '../../protocol/frames.ts';
+import { moveBytesMax } from '../../protocol/prefix.ts';
+import type { Value } from '../../protocol/value.ts';
 import {
   Batch,
   type BatchOptions,
@@ -30,9 +30,9 @@ import {
   type Reject,
   type Resolve,
   unstamped,
-} from './batch.js';
-import { checkHostValue, isBeforeFormat9 } from './host-values.js';
-import type { Requests } from './requests.js';
+} from './batch.ts';
+import { checkHostValue, isBeforeFormat9 } from './host-values.ts';
+import type { Requests } from './requests.ts';
 
 /**
  * The limit on pending calls with the `retry` option, which makes calls wait out overload instead

@@ -12,8 +12,8 @@
  * automatically gives up its share.
  */
 import { threadId } from 'node:worker_threads';
-import type { CallBudget, CallKind, OtherThreads } from '../../api/call-budget.js';
-import type { ClientActor } from '../client-actor.js';
+import type { CallBudget, CallKind, OtherThreads } from '../../api/call-budget.ts';
+import type { ClientActor } from '../client-actor.ts';
 
 type Owner = Pick<ClientActor, 'id' | 'space'>;
 

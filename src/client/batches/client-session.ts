@@ -21,8 +21,8 @@
  *
  * In a _named_ session, the application chooses the serial numbers, and the window does not apply.
  */
-import { type BatchStamp, followsNone, op } from '../../protocol/command.js';
-import { BatchQueue } from './batch-queue.js';
+import { type BatchStamp, followsNone, op } from '../../protocol/command.ts';
+import { BatchQueue } from './batch-queue.ts';
 
 /** The fields of a batch (`batch.ts`) that a session uses. The session modifies only `previous`. */
 interface NumberedBatch<Batch> {

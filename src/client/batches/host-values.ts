@@ -3,11 +3,11 @@
  * is the process that runs the nodes. During a rolling upgrade it may run an earlier release, whose
  * data format lacks some of the current value types.
  */
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { type CodecName, codecs } from '../../protocol/codecs.js';
-import { op } from '../../protocol/command.js';
-import { type EncodingRules, format8Rules, userRules } from '../../protocol/encoding/rules.js';
-import { valueByteLength } from '../../protocol/value.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { type CodecName, codecs } from '../../protocol/codecs.ts';
+import { op } from '../../protocol/command.ts';
+import { type EncodingRules, format8Rules, userRules } from '../../protocol/encoding/rules.ts';
+import { valueByteLength } from '../../protocol/value.ts';
 
 /**
  * Whether the host knows neither `existingRevision` nor the identity of a write. It must not get

@@ -2,13 +2,13 @@
  * Decodes a node's response to a command for a user-defined state machine into the result of the
  * client's `submit` call, or into the error that the call rejects with.
  */
-import type { SubmitResult } from '../../api/store.js';
-import { failureOf } from '../../api/write-outcome.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import { outcome } from '../../protocol/outcome.js';
-import { decodeValue, type Value } from '../../protocol/value.js';
-import { machineThrew, resultLost } from '../failure.js';
-import type { CommandResponse } from './batch.js';
+import type { SubmitResult } from '../../api/store.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { decodeValue, type Value } from '../../protocol/value.ts';
+import { machineThrew, resultLost } from '../failure.ts';
+import type { CommandResponse } from './batch.ts';
 
 /** Returns the result of a command, or throws the error that `submit` rejects with. */
 export function submitResultOf(response: CommandResponse): SubmitResult {

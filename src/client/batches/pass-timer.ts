@@ -4,9 +4,9 @@
  * and the loop sets it again for as long as calls are pending.
  */
 
-import type { Clock, Timer } from '../../base/time/clock.js';
-import type { Batch } from './batch.js';
-import type { WaitSignal } from './wait-signal.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import type { Batch } from './batch.ts';
+import type { WaitSignal } from './wait-signal.ts';
 
 const passMs = 5;
 /**

@@ -4,11 +4,11 @@
  * calls, cuts their commands out of the encoded batch, and sends the remainder again.
  */
 
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { batchAlignment, batchField, batchHeaderBytes, roundUp } from '../../protocol/command.js';
-import { readHeaderBytes } from '../../protocol/frames.js';
-import { permanentRejection } from '../failure.js';
-import type { Batch } from './batch.js';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { batchAlignment, batchField, batchHeaderBytes, roundUp } from '../../protocol/command.ts';
+import { readHeaderBytes } from '../../protocol/frames.ts';
+import { permanentRejection } from '../failure.ts';
+import type { Batch } from './batch.ts';
 
 /**
  * Whether a response with `count` outcomes leaves calls that must be sent again. A batch is never

@@ -3,7 +3,7 @@
  * so long that it should be sent again. `Requests` checks this periodically for every pending
  * batch.
  */
-import type { Batch } from './batch.js';
+import type { Batch } from './batch.ts';
 
 /**
  * The timeout grows by 1 ms for this many bytes in flight, because resending would only prolong a

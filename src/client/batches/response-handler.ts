@@ -8,26 +8,26 @@
  * decodes the results of the individual calls.
  */
 
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { Codec } from '../../api/codec.js';
-import type { FailedOutcome } from '../../base/errors.js';
-import type { Clock } from '../../base/time/clock.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { Codec } from '../../api/codec.ts';
+import type { FailedOutcome } from '../../base/errors.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import { op } from '../../protocol/command.ts';
 import {
   clientFrame,
   partHeaderBytes,
   rejectionBytes,
   rejectionReason,
-} from '../../protocol/frames.js';
-import { ResponseReader } from '../../protocol/response.js';
-import type { NodeId } from '../../raft/index.js';
-import { namesFull, noSpace, permanentRejection, sessionExpired } from '../failure.js';
-import type { Routing } from '../routing/routing.js';
-import { type AttemptFailure, type Batch, Fragments } from './batch.js';
-import { dropCompleted, hasRemainder } from './remainder.js';
-import { registeredClientId, settleReads, settleWrites } from './responses.js';
-import type { Sender } from './sender.js';
+} from '../../protocol/frames.ts';
+import { ResponseReader } from '../../protocol/response.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { namesFull, noSpace, permanentRejection, sessionExpired } from '../failure.ts';
+import type { Routing } from '../routing/routing.ts';
+import { type AttemptFailure, type Batch, Fragments } from './batch.ts';
+import { dropCompleted, hasRemainder } from './remainder.ts';
+import { registeredClientId, settleReads, settleWrites } from './responses.ts';
+import type { Sender } from './sender.ts';
 
 /** What the handler needs from the request loop, `Requests`, where these members are documented. */
 export interface RequestLoop {

@@ -8,22 +8,22 @@
  * `DecodedResponse`, which their callers interpret.
  */
 
-import { type Codec, codecs } from '../../api/codec.js';
-import type { Key, SetResult, StoreEntry } from '../../api/store.js';
-import { unreadableAt } from '../../api/stored-value.js';
-import { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
-import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
-import { keyTextAt } from '../../protocol/key-text.js';
-import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
-import type { ResponseReader } from '../../protocol/response.js';
-import { decodeValue, type Value } from '../../protocol/value.js';
-import { machineThrew, permanentRejection, sessionExpired, storeFull } from '../failure.js';
-import type { Batch, CommandResponse } from './batch.js';
-import { decodeResult, machineValue, submitResultOf } from './machine-results.js';
-import { callsIn, sentCommand } from './remainder.js';
+import { type Codec, codecs } from '../../api/codec.ts';
+import type { Key, SetResult, StoreEntry } from '../../api/store.ts';
+import { unreadableAt } from '../../api/stored-value.ts';
+import { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.ts';
+import { op } from '../../protocol/command.ts';
+import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.ts';
+import { keyTextAt } from '../../protocol/key-text.ts';
+import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.ts';
+import type { ResponseReader } from '../../protocol/response.ts';
+import { decodeValue, type Value } from '../../protocol/value.ts';
+import { machineThrew, permanentRejection, sessionExpired, storeFull } from '../failure.ts';
+import type { Batch, CommandResponse } from './batch.ts';
+import { decodeResult, machineValue, submitResultOf } from './machine-results.ts';
+import { callsIn, sentCommand } from './remainder.ts';
 
 /**
  * The outcome of one command, copied out of the response so that it outlives the receive buffer.

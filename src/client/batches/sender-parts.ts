@@ -7,12 +7,12 @@
  * which `Sender` returns to the client's request loop, `Requests`.
  */
 
-import type { Prng } from '../../base/prng.js';
-import type { Clock } from '../../base/time/clock.js';
-import type { ClientBounds } from '../bounds.js';
-import type { ClientActor } from '../client-actor.js';
-import type { Routing } from '../routing/routing.js';
-import type { Batch, BatchDelivery } from './batch.js';
+import type { Prng } from '../../base/prng.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { ClientBounds } from '../bounds.ts';
+import type { ClientActor } from '../client-actor.ts';
+import type { Routing } from '../routing/routing.ts';
+import type { Batch, BatchDelivery } from './batch.ts';
 
 export interface SenderParts {
   readonly actor: ClientActor;

@@ -16,12 +16,12 @@
  * and `pumpAll` return reports for `Requests` to act on.
  */
 
-import type { RejectionReason } from '../../protocol/frames.js';
-import { nodeDown } from '../failure.js';
-import type { AttemptFailure, Batch, BatchOutbox, ClientRoute } from './batch.js';
-import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
-import { SerialAssigner } from './serial-assigner.js';
-import { Transmitter } from './transmitter.js';
+import type { RejectionReason } from '../../protocol/frames.ts';
+import { nodeDown } from '../failure.ts';
+import type { AttemptFailure, Batch, BatchOutbox, ClientRoute } from './batch.ts';
+import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.ts';
+import { SerialAssigner } from './serial-assigner.ts';
+import { Transmitter } from './transmitter.ts';
 
 const noReports: readonly SenderReport[] = [];
 /** The shortest time in which a node that is not overloaded can be expected to respond. */

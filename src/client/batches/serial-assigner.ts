@@ -9,10 +9,10 @@
  * that are in flight, and on the size of the responses to `move` operations.
  */
 
-import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
-import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
-import { reportSerial } from './serial-watch.js';
-import type { Transmitter } from './transmitter.js';
+import { type Batch, batchOfOne, type ClientRoute } from './batch.ts';
+import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.ts';
+import { reportSerial } from './serial-watch.ts';
+import type { Transmitter } from './transmitter.ts';
 
 export class SerialAssigner {
   /**

@@ -10,13 +10,13 @@
  * the batch will never be applied, even if it arrives later.
  */
 
-import { failureOf } from '../../api/write-outcome.js';
-import { type Settled, tryOrUndefined } from '../../base/errors.js';
-import { op } from '../../protocol/command.js';
-import { outcome } from '../../protocol/outcome.js';
-import { sessionExpired } from '../failure.js';
-import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
-import { adaptTo, type DecodedResponse } from './responses.js';
+import { failureOf } from '../../api/write-outcome.ts';
+import { type Settled, tryOrUndefined } from '../../base/errors.ts';
+import { op } from '../../protocol/command.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { sessionExpired } from '../failure.ts';
+import { type Batch, batchOfOne, type ClientRoute } from './batch.ts';
+import { adaptTo, type DecodedResponse } from './responses.ts';
 
 /** The functions that settlement needs from the client. `Requests` provides them. */
 export interface ClaimSender {

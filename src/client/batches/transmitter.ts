@@ -12,17 +12,17 @@
  * right `Backlog`.
  */
 
-import type { ActorId } from '../../actor/space.js';
-import { tooLarge } from '../../api/write-limits.js';
-import { bytesIn, viewOf } from '../../protocol/bytes.js';
-import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
-import { clientFrame, readHeaderBytes } from '../../protocol/frames.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ClientLink } from '../client-actor.js';
-import { Backlog } from './backlog.js';
-import { type Batch, type ClientRoute, emptyBatch, unstamped } from './batch.js';
-import { resendTimeoutMsMax } from './resend-timeout.js';
-import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
+import type { ActorId } from '../../actor/space.ts';
+import { tooLarge } from '../../api/write-limits.ts';
+import { bytesIn, viewOf } from '../../protocol/bytes.ts';
+import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.ts';
+import { clientFrame, readHeaderBytes } from '../../protocol/frames.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ClientLink } from '../client-actor.ts';
+import { Backlog } from './backlog.ts';
+import { type Batch, type ClientRoute, emptyBatch, unstamped } from './batch.ts';
+import { resendTimeoutMsMax } from './resend-timeout.ts';
+import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.ts';
 
 const requestIdMask = 0x7fffffff;
 

@@ -9,7 +9,7 @@
  *
  * `Requests` drives this class from its periodic check of pending requests, called a _pass_.
  */
-import type { ClientActor } from '../client-actor.js';
+import type { ClientActor } from '../client-actor.ts';
 
 export class WaitSignal {
   readonly #actor: ClientActor;

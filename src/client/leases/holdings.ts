@@ -15,20 +15,20 @@
  * The client then distrusts the response, and restarts the call with a new local lease id.
  */
 
-import type { Lease, Lock } from '../../api/store.js';
-import { lockLost, lockTimedOut, stopped } from '../../api/store-errors.js';
-import { failureOf } from '../../api/write-outcome.js';
-import { isRaftError } from '../../base/errors.js';
-import { type Clock, sleep, type Timer } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import { op } from '../../protocol/command.js';
-import { localLeaseState } from '../../protocol/lease-update.js';
-import { EncodedValue } from '../../protocol/value.js';
-import type { BatchOptions } from '../batches/batch.js';
-import type { DecodedResponse } from '../batches/responses.js';
-import type { ClientCore } from '../core.js';
-import { Holding, ThreadLease, ThreadLock } from './lease.js';
-import type { LocalLeases } from './local-leases.js';
+import type { Lease, Lock } from '../../api/store.ts';
+import { lockLost, lockTimedOut, stopped } from '../../api/store-errors.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { type Clock, sleep, type Timer } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import { op } from '../../protocol/command.ts';
+import { localLeaseState } from '../../protocol/lease-update.ts';
+import { EncodedValue } from '../../protocol/value.ts';
+import type { BatchOptions } from '../batches/batch.ts';
+import type { DecodedResponse } from '../batches/responses.ts';
+import type { ClientCore } from '../core.ts';
+import { Holding, ThreadLease, ThreadLock } from './lease.ts';
+import type { LocalLeases } from './local-leases.ts';
 
 export interface HoldingsParts {
   readonly core: ClientCore;

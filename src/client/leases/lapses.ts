@@ -10,8 +10,8 @@
  * prevent that, this class detects every lease that a leader may have removed, and calls the
  * lease's `onLapse`, in which `holdings.ts` releases the lease on the nodes too.
  */
-import type { Silence } from '../../actor/silences.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
+import type { Silence } from '../../actor/silences.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
 
 interface Watched {
   readonly ttlMs: number;

@@ -3,9 +3,9 @@
  * wrap a `Holding`, which tracks whether the lease or lock is still held, aborts its `signal` when
  * it is not, and releases it on the nodes. `holdings.ts` acquires them.
  */
-import type { Lease, LeaseId, Lock } from '../../api/store.js';
-import { inMicrotask } from '../../base/runtime/promises.js';
-import { unscoped } from '../../base/runtime/scope.js';
+import type { Lease, LeaseId, Lock } from '../../api/store.ts';
+import { inMicrotask } from '../../base/runtime/promises.ts';
+import { unscoped } from '../../base/runtime/scope.ts';
 
 interface HoldingParts {
   /** Asks the nodes to release the lease or lock. */

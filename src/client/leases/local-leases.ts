@@ -15,20 +15,20 @@
  * alive. Every release is therefore retried until it gets a response.
  */
 
-import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.js';
-import { isRaftError, type Settled } from '../../base/errors.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
+import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.ts';
+import { isRaftError, type Settled } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import { op } from '../../protocol/command.ts';
 import {
   type LeaseUpdate,
   type LocalLeaseState,
   localLeaseState,
   readLeaseUpdates,
-} from '../../protocol/lease-update.js';
-import { outcome } from '../../protocol/outcome.js';
-import type { DecodedResponse } from '../batches/responses.js';
-import type { ClientCore } from '../core.js';
+} from '../../protocol/lease-update.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import type { DecodedResponse } from '../batches/responses.ts';
+import type { ClientCore } from '../core.ts';
 
 /** The interval at which failed releases and settlement requests are retried. */
 const retryMs = 1_000;

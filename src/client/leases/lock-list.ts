@@ -3,12 +3,12 @@
  * waiter counts. It fetches them from a node page by page, and sorts them by the UTF-8 bytes of
  * their names, the same order as keys.
  */
-import type { LockInfo } from '../../api/store.js';
-import { op } from '../../protocol/command.js';
-import type { LockPage } from '../../state-machine/leases/lock-table.js';
-import type { BatchOptions } from '../batches/batch.js';
-import type { Batcher } from '../batches/batcher.js';
-import type { DecodedResponse } from '../batches/responses.js';
+import type { LockInfo } from '../../api/store.ts';
+import { op } from '../../protocol/command.ts';
+import type { LockPage } from '../../state-machine/leases/lock-table.ts';
+import type { BatchOptions } from '../batches/batch.ts';
+import type { Batcher } from '../batches/batcher.ts';
+import type { DecodedResponse } from '../batches/responses.ts';
 
 export async function listLocks(reads: Batcher, options: BatchOptions): Promise<LockInfo[]> {
   const pages: LockPage[] = [];

@@ -1,7 +1,7 @@
 /** Validates the name of a lock before the store client sends a request for it. */
-import { type KeyOptions, keyBytes } from '../../api/key-range.js';
-import { checkOption, text } from '../../base/options/options.js';
-import { isWellFormed } from '../../protocol/text.js';
+import { type KeyOptions, keyBytes } from '../../api/key-range.ts';
+import { checkOption, text } from '../../base/options/options.ts';
+import { isWellFormed } from '../../protocol/text.ts';
 
 const lockName = text('a lock name (a non-empty string)');
 

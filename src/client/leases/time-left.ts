@@ -2,11 +2,11 @@
  * The store client's query for the time remaining until a lease expires. The TTL of a key counts as
  * a lease too.
  */
-import type { LeaseId } from '../../api/store.js';
-import { op } from '../../protocol/command.js';
-import type { BatchOptions } from '../batches/batch.js';
-import type { DecodedResponse } from '../batches/responses.js';
-import type { ClientCore } from '../core.js';
+import type { LeaseId } from '../../api/store.ts';
+import { op } from '../../protocol/command.ts';
+import type { BatchOptions } from '../batches/batch.ts';
+import type { DecodedResponse } from '../batches/responses.ts';
+import type { ClientCore } from '../core.ts';
 
 /** Resolves to the remaining time in ms. */
 export async function readTimeLeft(

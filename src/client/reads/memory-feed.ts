@@ -7,8 +7,8 @@
  * can therefore fetch the list synchronously, without returning to its event loop.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { collector } from '../../base/memory/collection.js';
-import type { MemorySource } from '../../state-machine/reader.js';
+import { collector } from '../../base/memory/collection.ts';
+import type { MemorySource } from '../../state-machine/reader.ts';
 
 export interface MemoryList {
   /** The store memory of each node, indexed by the node's slot in the member table. */

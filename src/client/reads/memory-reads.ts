@@ -12,25 +12,25 @@
  * TTL has passed but its deletion has not been applied yet.
  */
 
-import type { CheckedRead } from '../../api/call-options.js';
-import type { Codec } from '../../api/codec.js';
-import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
-import type { ReadBudget } from '../../api/read-budget.js';
-import type { Key, StoreEntry } from '../../api/store.js';
-import { type Observation, observationOf } from '../../api/transactions/key-locks.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import { bufferCopyOf } from '../../protocol/bytes.js';
-import { leaseName } from '../../protocol/entry.js';
-import { writeUtf8 } from '../../protocol/text.js';
+import type { CheckedRead } from '../../api/call-options.ts';
+import type { Codec } from '../../api/codec.ts';
+import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.ts';
+import type { ReadBudget } from '../../api/read-budget.ts';
+import type { Key, StoreEntry } from '../../api/store.ts';
+import { type Observation, observationOf } from '../../api/transactions/key-locks.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import { bufferCopyOf } from '../../protocol/bytes.ts';
+import { leaseName } from '../../protocol/entry.ts';
+import { writeUtf8 } from '../../protocol/text.ts';
 import {
   isAbsent,
   isOutdated,
   isUnreadable,
   type StoreReader,
-} from '../../state-machine/reader.js';
-import { decode } from '../batches/responses.js';
-import type { ClientBounds } from '../bounds.js';
-import { encodableKey } from '../command-encoder.js';
+} from '../../state-machine/reader.ts';
+import { decode } from '../batches/responses.ts';
+import type { ClientBounds } from '../bounds.ts';
+import { encodableKey } from '../command-encoder.ts';
 
 /** Returned by a read if the leader's memory cannot be read right now. */
 export const unreadable: unique symbol = Symbol('unreadable');

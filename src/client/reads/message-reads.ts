@@ -6,20 +6,20 @@
  * and a _hold_ asks the nodes to keep that revision in their history meanwhile.
  */
 
-import type { CheckedRead, ReadCall } from '../../api/call-options.js';
-import { type Codec, codecs } from '../../api/codec.js';
-import { anyKey, keyBytes, spanOf, spanOfKey } from '../../api/key-range.js';
-import type { Page, PageQuery } from '../../api/operation.js';
-import { oneEntry } from '../../api/pages.js';
-import type { Consistency, Key, StoreEntry } from '../../api/store.js';
-import type { InTransaction } from '../../api/transactions/run-engine.js';
-import type { BatchWriter } from '../../protocol/batch-writer.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { outcome } from '../../protocol/outcome.js';
-import type { BatchOptions } from '../batches/batch.js';
-import { DecodedResponse, decode, entriesOf, type WholeRead } from '../batches/responses.js';
-import type { ClientCore } from '../core.js';
-import { throwIfRevisionUnavailable, valueAt } from '../revision-errors.js';
+import type { CheckedRead, ReadCall } from '../../api/call-options.ts';
+import { type Codec, codecs } from '../../api/codec.ts';
+import { anyKey, keyBytes, spanOf, spanOfKey } from '../../api/key-range.ts';
+import type { Page, PageQuery } from '../../api/operation.ts';
+import { oneEntry } from '../../api/pages.ts';
+import type { Consistency, Key, StoreEntry } from '../../api/store.ts';
+import type { InTransaction } from '../../api/transactions/run-engine.ts';
+import type { BatchWriter } from '../../protocol/batch-writer.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import type { BatchOptions } from '../batches/batch.ts';
+import { DecodedResponse, decode, entriesOf, type WholeRead } from '../batches/responses.ts';
+import type { ClientCore } from '../core.ts';
+import { throwIfRevisionUnavailable, valueAt } from '../revision-errors.ts';
 
 /** The start time of a call that needs several requests. The call's timeout covers all of them. */
 export type CallStart = Pick<BatchOptions, 'sinceMs'>;

@@ -3,10 +3,10 @@
  * supervisor, which starts and restarts the nodes, writes the table. Clients read it so that, when
  * no majority is left, their calls fail promptly with the cause instead of timing out.
  */
-import { exchangeFenced, isSequenceUnchanged } from '../../base/memory/fences.js';
-import type { MemberTable } from '../../base/memory/member-table.js';
-import type { NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
+import { exchangeFenced, isSequenceUnchanged } from '../../base/memory/fences.ts';
+import type { MemberTable } from '../../base/memory/member-table.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
 
 /** The error that keeps a node down. */
 export interface NodeFailure {

@@ -4,9 +4,9 @@
  * call to one node instead of the leader, and `once` may name a session whose serial numbers the
  * application chooses. The routes of named sessions are kept in an LRU cache.
  */
-import { unknownNode } from '../../base/options/options.js';
-import type { ClientRoute } from '../batches/batch.js';
-import type { Requests } from '../batches/requests.js';
+import { unknownNode } from '../../base/options/options.ts';
+import type { ClientRoute } from '../batches/batch.ts';
+import type { Requests } from '../batches/requests.ts';
 
 export class Routes {
   /**

@@ -12,11 +12,11 @@
  * missing from the table is treated as a dead node.
  */
 
-import type { ActorId, Space } from '../../actor/space.js';
-import type { MemberTable } from '../../base/memory/member-table.js';
-import { noActor } from '../../protocol/frames.js';
-import type { NodeId } from '../../raft/index.js';
-import { hasQuorumOfBits } from '../../raft/quorum.js';
+import type { ActorId, Space } from '../../actor/space.ts';
+import type { MemberTable } from '../../base/memory/member-table.ts';
+import { noActor } from '../../protocol/frames.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { hasQuorumOfBits } from '../../raft/quorum.ts';
 
 /** A node that did not respond gets no requests for this long. After that, one batch probes it. */
 const suspectMs = 1_000;

@@ -9,10 +9,10 @@
  * watches that lag too far behind.
  */
 
-import type { Codec } from '../../api/codec.js';
-import type { Change, RevisionChanges } from '../../api/store.js';
-import type { EntryReader } from '../../protocol/entry.js';
-import { entryAt } from '../batches/responses.js';
+import type { Codec } from '../../api/codec.ts';
+import type { Change, RevisionChanges } from '../../api/store.ts';
+import type { EntryReader } from '../../protocol/entry.ts';
+import { entryAt } from '../batches/responses.ts';
 
 /** The bytes of one report, shared by all backlogs that have changes in it. */
 export interface SharedReport {

@@ -9,14 +9,14 @@
  * so that a stream of short scans costs a few frames per second rather than six per scan.
  */
 
-import type { Hold } from '../../api/pages.js';
-import { Link, LinkedList } from '../../base/memory/linked-list.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ClientActor } from '../client-actor.js';
-import type { Routing } from '../routing/routing.js';
+import type { Hold } from '../../api/pages.ts';
+import { Link, LinkedList } from '../../base/memory/linked-list.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import { clientFrame, holdHeaderBytes } from '../../protocol/frames.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ClientActor } from '../client-actor.ts';
+import type { Routing } from '../routing/routing.ts';
 
 export interface HoldParts {
   readonly actor: ClientActor;

@@ -4,10 +4,10 @@
  * to that revision. The node that serves the watch cannot detect this, because the node itself
  * might just be lagging.
  */
-import { op } from '../../protocol/command.js';
-import type { Batcher } from '../batches/batcher.js';
-import type { Requests } from '../batches/requests.js';
-import type { DecodedResponse, WholeRead } from '../batches/responses.js';
+import { op } from '../../protocol/command.ts';
+import type { Batcher } from '../batches/batcher.ts';
+import type { Requests } from '../batches/requests.ts';
+import type { DecodedResponse, WholeRead } from '../batches/responses.ts';
 
 export interface CheckParts {
   readonly writes: Batcher;

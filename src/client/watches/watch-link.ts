@@ -9,15 +9,15 @@
  * watches. The others are on standby.
  */
 
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { Clock } from '../../base/time/clock.js';
-import { clientFrame } from '../../protocol/frames.js';
-import { OrderedChannel } from '../../protocol/ordered-channel.js';
-import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ClientActor } from '../client-actor.js';
-import type { Routing } from '../routing/routing.js';
-import type { ClientWatch } from './watch.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { clientFrame } from '../../protocol/frames.ts';
+import { OrderedChannel } from '../../protocol/ordered-channel.ts';
+import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ClientActor } from '../client-actor.ts';
+import type { Routing } from '../routing/routing.ts';
+import type { ClientWatch } from './watch.ts';
 
 export interface LinkParts {
   readonly actor: ClientActor;

@@ -14,15 +14,15 @@
  * that it does not affect.
  */
 
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { compacted } from '../../api/store-errors.js';
-import type { Timer } from '../../base/time/clock.js';
-import { type ReportHead, readRecords, readReportHead } from '../../protocol/watch-message.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ReportedChange, SharedReport } from './backlog.js';
-import type { Holds } from './history-holds.js';
-import type { ClientWatch, WatchOwner } from './watch.js';
-import { idleProbeMs, type LinkOwner, type LinkParts, probeMs, WatchLink } from './watch-link.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import { compacted } from '../../api/store-errors.ts';
+import type { Timer } from '../../base/time/clock.ts';
+import { type ReportHead, readRecords, readReportHead } from '../../protocol/watch-message.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ReportedChange, SharedReport } from './backlog.ts';
+import type { Holds } from './history-holds.ts';
+import type { ClientWatch, WatchOwner } from './watch.ts';
+import { idleProbeMs, type LinkOwner, type LinkParts, probeMs, WatchLink } from './watch-link.ts';
 
 export interface TableParts extends LinkParts {
   readonly holds: Holds;

@@ -10,13 +10,13 @@
  * garbage-collected.
  */
 
-import type { Codec } from '../../api/codec.js';
-import type { RevisionChanges } from '../../api/store.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { EntryReader } from '../../protocol/entry.js';
-import { isSkipped } from '../../protocol/reserved-keys.js';
-import type { KeyString } from '../../protocol/watch-message.js';
-import type { Backlog } from './backlog.js';
+import type { Codec } from '../../api/codec.ts';
+import type { RevisionChanges } from '../../api/store.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { EntryReader } from '../../protocol/entry.ts';
+import { isSkipped } from '../../protocol/reserved-keys.ts';
+import type { KeyString } from '../../protocol/watch-message.ts';
+import type { Backlog } from './backlog.ts';
 
 type Result = IteratorResult<RevisionChanges, undefined>;
 

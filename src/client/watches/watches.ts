@@ -10,32 +10,32 @@
  * transactions need.
  */
 
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { tooManyWatches } from '../../api/client-limits.js';
-import { codecs } from '../../api/codec.js';
-import { compacted, futureRevision, revisionRolledBack, stopped } from '../../api/store-errors.js';
-import { holdThread } from '../../base/runtime/keep-alive.js';
-import { type Cancel, nextTick } from '../../base/time/clock.js';
-import type { KeySpan } from '../../protocol/batch-writer.js';
-import { bufferOf } from '../../protocol/bytes.js';
-import { EntryReader } from '../../protocol/entry.js';
-import { clientFrame } from '../../protocol/frames.js';
-import { topicOf } from '../../protocol/ordered-channel.js';
-import { visiblePartsOf } from '../../protocol/reserved-keys.js';
-import type { ReportHead } from '../../protocol/watch-message.js';
-import type { NodeId } from '../../raft/index.js';
-import type { StoreReader } from '../../state-machine/reader.js';
-import type { Background } from '../batches/background.js';
-import { Batch, type BatchOptions } from '../batches/batch.js';
-import { traceReport } from '../batches/batcher.js';
-import type { Requests } from '../batches/requests.js';
-import { majorityLost, nodeDown } from '../failure.js';
-import type { ClientSetup, PeerSetup } from '../setup.js';
-import { Backlog, type BacklogMemory } from './backlog.js';
-import { Holds } from './history-holds.js';
-import { type CheckParts, requestRevision } from './revision-check.js';
-import { ClientWatch } from './watch.js';
-import { type TableParts, WatchTable } from './watch-table.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import { tooManyWatches } from '../../api/client-limits.ts';
+import { codecs } from '../../api/codec.ts';
+import { compacted, futureRevision, revisionRolledBack, stopped } from '../../api/store-errors.ts';
+import { holdThread } from '../../base/runtime/keep-alive.ts';
+import { type Cancel, nextTick } from '../../base/time/clock.ts';
+import type { KeySpan } from '../../protocol/batch-writer.ts';
+import { bufferOf } from '../../protocol/bytes.ts';
+import { EntryReader } from '../../protocol/entry.ts';
+import { clientFrame } from '../../protocol/frames.ts';
+import { topicOf } from '../../protocol/ordered-channel.ts';
+import { visiblePartsOf } from '../../protocol/reserved-keys.ts';
+import type { ReportHead } from '../../protocol/watch-message.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { StoreReader } from '../../state-machine/reader.ts';
+import type { Background } from '../batches/background.ts';
+import { Batch, type BatchOptions } from '../batches/batch.ts';
+import { traceReport } from '../batches/batcher.ts';
+import type { Requests } from '../batches/requests.ts';
+import { majorityLost, nodeDown } from '../failure.ts';
+import type { ClientSetup, PeerSetup } from '../setup.ts';
+import { Backlog, type BacklogMemory } from './backlog.ts';
+import { Holds } from './history-holds.ts';
+import { type CheckParts, requestRevision } from './revision-check.ts';
+import { ClientWatch } from './watch.ts';
+import { type TableParts, WatchTable } from './watch-table.ts';
 
 export interface WatchTarget {
   readonly span: KeySpan;

@@ -11,31 +11,31 @@
  * arguments.
  */
 
-import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.js';
-import { codecs } from '../../api/codec.js';
-import { isOneKey } from '../../api/key-range.js';
-import type { StoreOperation } from '../../api/operation.js';
-import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
-import type { IdempotentCall } from '../../api/writes/once.js';
+import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.ts';
+import { codecs } from '../../api/codec.ts';
+import { isOneKey } from '../../api/key-range.ts';
+import type { StoreOperation } from '../../api/operation.ts';
+import { type CalledWrite, fencesOf } from '../../api/writes/called-write.ts';
+import type { IdempotentCall } from '../../api/writes/once.ts';
 import {
   isDeletion,
   type Outcome,
   recordsFailure,
   type WriteMethod,
-} from '../../api/writes/write.js';
-import type { BatchWriter } from '../../protocol/batch-writer.js';
-import { anyRevision, batchHeaderBytes, existingRevision, op } from '../../protocol/command.js';
-import { codecNames, onceFlags } from '../../protocol/once-record.js';
-import { moveBytesMax } from '../../protocol/prefix.js';
-import { visiblePartsOf } from '../../protocol/reserved-keys.js';
-import { EncodedValue } from '../../protocol/value.js';
-import type { CommitCall } from '../batch-options.js';
-import type { BatchOptions } from '../batches/batch.js';
-import { isBeforeFormat9 } from '../batches/host-values.js';
-import type { CommandEncoder } from '../command-encoder.js';
-import type { ClientCore } from '../core.js';
-import { identityOfWrite } from './identity.js';
-import { SentCommit } from './sent-commit.js';
+} from '../../api/writes/write.ts';
+import type { BatchWriter } from '../../protocol/batch-writer.ts';
+import { anyRevision, batchHeaderBytes, existingRevision, op } from '../../protocol/command.ts';
+import { codecNames, onceFlags } from '../../protocol/once-record.ts';
+import { moveBytesMax } from '../../protocol/prefix.ts';
+import { visiblePartsOf } from '../../protocol/reserved-keys.ts';
+import { EncodedValue } from '../../protocol/value.ts';
+import type { CommitCall } from '../batch-options.ts';
+import type { BatchOptions } from '../batches/batch.ts';
+import { isBeforeFormat9 } from '../batches/host-values.ts';
+import type { CommandEncoder } from '../command-encoder.ts';
+import type { ClientCore } from '../core.ts';
+import { identityOfWrite } from './identity.ts';
+import { SentCommit } from './sent-commit.ts';
 
 /** The maximum size of a command, excluding its key, its value and its expected value. */
 const commandBytesMax = 48;

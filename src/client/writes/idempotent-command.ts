@@ -5,26 +5,26 @@
  * the key was already used, the nodes skip the command and return the recorded result
  * (`state-machine/commands/machine-command.ts`).
  */
-import type { Codec } from '../../api/codec.js';
-import type { WriteResult } from '../../api/store.js';
-import type { IdempotentCall } from '../../api/writes/once.js';
-import type { BatchWriter } from '../../protocol/batch-writer.js';
-import { bufferOf } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
-import { commandKeyOf } from '../../protocol/once-keys.js';
+import type { Codec } from '../../api/codec.ts';
+import type { WriteResult } from '../../api/store.ts';
+import type { IdempotentCall } from '../../api/writes/once.ts';
+import type { BatchWriter } from '../../protocol/batch-writer.ts';
+import { bufferOf } from '../../protocol/bytes.ts';
+import { op } from '../../protocol/command.ts';
+import { commandKeyOf } from '../../protocol/once-keys.ts';
 import {
   codecNames,
   type RecordedCommand,
   recordIn,
   valueOfRecord,
-} from '../../protocol/once-record.js';
-import { outcome } from '../../protocol/outcome.js';
-import type { ResponseReader } from '../../protocol/response.js';
-import type { Value } from '../../protocol/value.js';
-import type { CommandResponse, CommitCallState } from '../batches/batch.js';
-import type { CommitToSend } from '../batches/batcher.js';
-import { DecodedResponse } from '../batches/responses.js';
-import type { ClientCore } from '../core.js';
+} from '../../protocol/once-record.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import type { ResponseReader } from '../../protocol/response.ts';
+import type { Value } from '../../protocol/value.ts';
+import type { CommandResponse, CommitCallState } from '../batches/batch.ts';
+import type { CommitToSend } from '../batches/batcher.ts';
+import { DecodedResponse } from '../batches/responses.ts';
+import type { ClientCore } from '../core.ts';
 
 /**
  * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `CommandResponse` of

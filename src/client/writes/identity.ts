@@ -4,9 +4,9 @@
  * its inputs must never change. Locks, TTLs and leases do not count, and neither do the revisions
  * that an atomic write checks, because its retry reads them again.
  */
-import { argumentsOf, type EncodedWrite, inKeyOrder } from '../../api/writes/write-hashes.js';
-import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
-import { argumentsHashOf } from '../../protocol/once-record.js';
+import { argumentsOf, type EncodedWrite, inKeyOrder } from '../../api/writes/write-hashes.ts';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.ts';
+import { argumentsHashOf } from '../../protocol/once-record.ts';
 
 export function identityOfWrite(write: EncodedWrite): Uint8Array {
   const operations =

@@ -5,22 +5,22 @@
  * result or error. It keeps none of the written values, so that they can be garbage-collected.
  */
 
-import type { EngineOptions } from '../../api/client-state.js';
-import { type Codec, codecs } from '../../api/codec.js';
-import { keyText, keyTooLong } from '../../api/key-range.js';
-import type { StoreOperation } from '../../api/operation.js';
-import type { StoreEntry } from '../../api/store.js';
-import { leaseEnded, lockNotHeld, notANumber } from '../../api/store-errors.js';
-import type { CalledWrite } from '../../api/writes/called-write.js';
-import { movedValue, moveIn } from '../../api/writes/move.js';
-import type { IdempotentCall } from '../../api/writes/once.js';
-import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { numberAt } from '../../protocol/number.js';
-import { outcome } from '../../protocol/outcome.js';
-import type { ResponseReader } from '../../protocol/response.js';
-import type { CommitCallState } from '../batches/batch.js';
-import { type DecodedResponse, entriesOf, mismatchedEntry } from '../batches/responses.js';
+import type { EngineOptions } from '../../api/client-state.ts';
+import { type Codec, codecs } from '../../api/codec.ts';
+import { keyText, keyTooLong } from '../../api/key-range.ts';
+import type { StoreOperation } from '../../api/operation.ts';
+import type { StoreEntry } from '../../api/store.ts';
+import { leaseEnded, lockNotHeld, notANumber } from '../../api/store-errors.ts';
+import type { CalledWrite } from '../../api/writes/called-write.ts';
+import { movedValue, moveIn } from '../../api/writes/move.ts';
+import type { IdempotentCall } from '../../api/writes/once.ts';
+import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.ts';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { numberAt } from '../../protocol/number.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import type { ResponseReader } from '../../protocol/response.ts';
+import type { CommitCallState } from '../batches/batch.ts';
+import { type DecodedResponse, entriesOf, mismatchedEntry } from '../batches/responses.ts';
 
 type ErrorFactory = () => RaftError;
 

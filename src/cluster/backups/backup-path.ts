@@ -5,9 +5,9 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { identityPath } from '../../storage/directory/identity.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { identityPath } from '../../storage/directory/identity.ts';
 
 const nodeFile = /^(?:identity\.json|members\.json|[\d-]+\.(?:wal|snapshot))(?:\.staged)?$/;
 

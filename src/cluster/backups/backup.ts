@@ -11,20 +11,20 @@
  * (`restore.ts`).
  */
 import { resolve } from 'node:path';
-import { refuseInTransaction } from '../../api/call-context.js';
-import { infoOf } from '../../api/write-limits.js';
-import { isRaftError } from '../../base/errors.js';
-import { checkOption, checkOptions, integer, text } from '../../base/options/options.js';
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { sleep, timeoutClock } from '../../base/time/clock.js';
-import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.js';
-import type { Client } from '../../client/client.js';
-import type { NodeId } from '../../raft/index.js';
-import type { NodeCall, NodeCallResult, NodeCalls } from '../../replica/node/node-calls.js';
-import type { Assembly } from '../assembly.js';
-import { checkBackupPath } from './backup-path.js';
-import { type ExportedSnapshot, type ExportRequest, writeExport } from './export-file.js';
+import { refuseInTransaction } from '../../api/call-context.ts';
+import { infoOf } from '../../api/write-limits.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { checkOption, checkOptions, integer, text } from '../../base/options/options.ts';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { sleep, timeoutClock } from '../../base/time/clock.ts';
+import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.ts';
+import type { Client } from '../../client/client.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { NodeCall, NodeCallResult, NodeCalls } from '../../replica/node/node-calls.ts';
+import type { Assembly } from '../assembly.ts';
+import { checkBackupPath } from './backup-path.ts';
+import { type ExportedSnapshot, type ExportRequest, writeExport } from './export-file.ts';
 
 export type { ExportedSnapshot };
 

@@ -6,18 +6,18 @@
  * an abort or process exit. Writes are asynchronous, so they do not block the calling thread.
  */
 
-import { atExit } from '../../base/runtime/exit.js';
-import { untilAborted } from '../../base/time/call-deadline.js';
-import { cleanUp } from '../../base/time/clean-up.js';
-import { timeoutClock } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ExportPart } from '../../replica/snapshots/export-stream.js';
-import type { BackupDescription } from '../../storage/descriptions.js';
-import { nodeFileSystem } from '../../storage/file-system/file-system.js';
-import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
-import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
-import { attempt, storageFailure } from '../../storage/storage-error.js';
+import { atExit } from '../../base/runtime/exit.ts';
+import { untilAborted } from '../../base/time/call-deadline.ts';
+import { cleanUp } from '../../base/time/clean-up.ts';
+import { timeoutClock } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ExportPart } from '../../replica/snapshots/export-stream.ts';
+import type { BackupDescription } from '../../storage/descriptions.ts';
+import { nodeFileSystem } from '../../storage/file-system/file-system.ts';
+import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.ts';
+import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.ts';
+import { attempt, storageFailure } from '../../storage/storage-error.ts';
 
 /** The result of `exportSnapshot()`, which describes the backup file that it wrote. */
 export interface ExportedSnapshot {

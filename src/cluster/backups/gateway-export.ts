@@ -3,12 +3,12 @@
  * A shared store and `balsa snapshot export` both use it. The calling process writes the file, so
  * the file belongs to that process's user, even if another process runs the nodes.
  */
-import type { CodecName } from '../../api/codec.js';
-import { untilAborted } from '../../base/time/call-deadline.js';
-import type { ExportPart } from '../../replica/snapshots/export-stream.js';
-import { callGateway, type OperatorConnection } from '../../sharing/socket/operator-messages.js';
-import type { BackupDescription } from '../../storage/descriptions.js';
-import { type ExportedSnapshot, type ExportRequest, writeExport } from './export-file.js';
+import type { CodecName } from '../../api/codec.ts';
+import { untilAborted } from '../../base/time/call-deadline.ts';
+import type { ExportPart } from '../../replica/snapshots/export-stream.ts';
+import { callGateway, type OperatorConnection } from '../../sharing/socket/operator-messages.ts';
+import type { BackupDescription } from '../../storage/descriptions.ts';
+import { type ExportedSnapshot, type ExportRequest, writeExport } from './export-file.ts';
 
 /** Makes one attempt to stream a node's snapshot to a file. `timeoutMs` applies to each step. */
 export async function exportThroughGateway(

@@ -10,46 +10,46 @@
  * tokens issued after the backup was taken are not issued again.
  */
 
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { readableSnapshot } from '../../old-formats/format-2-snapshot.js';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { readableSnapshot } from '../../old-formats/format-2-snapshot.ts';
 import {
   commandRecordAllowanceOf,
   snapshotBytesFor,
   withReserve,
-} from '../../state-machine/capacity.js';
-import { skipEntry } from '../../state-machine/commands/revision-skip.js';
-import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapshot-header.js';
-import type { Identity } from '../../storage/descriptions.js';
-import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import { checkCodec, checkMachines, nodesOfMainCluster } from '../../storage/directory/identity.js';
-import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
+} from '../../state-machine/capacity.ts';
+import { skipEntry } from '../../state-machine/commands/revision-skip.ts';
+import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapshot-header.ts';
+import type { Identity } from '../../storage/descriptions.ts';
+import { lockDirectories } from '../../storage/directory/directory-lock.ts';
+import { checkCodec, checkMachines, nodesOfMainCluster } from '../../storage/directory/identity.ts';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.ts';
 import {
   assertNew,
   fillStorages,
   type NewCluster,
   type RestoredState,
   restoreDirectories,
-} from '../../storage/directory/restore.js';
+} from '../../storage/directory/restore.ts';
 import {
   type FileSystem,
   nodeFileSystem,
   readOnlyFileSystem,
-} from '../../storage/file-system/file-system.js';
-import { dataFormat } from '../../storage/format.js';
-import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
-import { BackupReader } from '../../storage/snapshot/backup-file.js';
-import { isAddressSpaceLimited } from '../address-space.js';
-import { inSteps } from '../directories/in-steps.js';
-import type { Layout } from '../directories/layout.js';
-import { hasIdentity } from '../directories/logged-members.js';
-import { rebootstrap } from '../directories/rebootstrap.js';
-import { findingIn, surveyOf } from '../directories/survey.js';
-import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { unconstrainedStoreBytes } from '../memory-limit.js';
-import type { ResolvedOptions } from '../options.js';
+} from '../../storage/file-system/file-system.ts';
+import { dataFormat } from '../../storage/format.ts';
+import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.ts';
+import { BackupReader } from '../../storage/snapshot/backup-file.ts';
+import { isAddressSpaceLimited } from '../address-space.ts';
+import { inSteps } from '../directories/in-steps.ts';
+import type { Layout } from '../directories/layout.ts';
+import { hasIdentity } from '../directories/logged-members.ts';
+import { rebootstrap } from '../directories/rebootstrap.ts';
+import { findingIn, surveyOf } from '../directories/survey.ts';
+import { finishReplacement, replaceNodes } from '../directories/upgrade.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { unconstrainedStoreBytes } from '../memory-limit.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 /**
  * Writes the state in `restoreFrom` to the nodes' directories or, without a `dataDir`, to

@@ -2,16 +2,16 @@
  * Exports a backup by copying a snapshot file from a cluster's data directories, without starting
  * the cluster. `balsa snapshot export` uses this when it cannot ask a node for the current state.
  */
-import { RaftError } from '../../base/errors.js';
-import { readableSnapshot } from '../../old-formats/format-2-snapshot.js';
-import type { KnownDirectory } from '../../storage/descriptions.js';
-import { directoryIdOf } from '../../storage/directory/identity.js';
-import { nodeFileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { BackupWriter } from '../../storage/snapshot/backup-file.js';
-import type { FilePaths } from '../../storage/snapshot/piece-file.js';
-import { listSnapshots, SnapshotFileReader } from '../../storage/snapshot/snapshot-files.js';
-import type { SnapshotName } from '../../storage/storage.js';
-import { storageFailure } from '../../storage/storage-error.js';
+import { RaftError } from '../../base/errors.ts';
+import { readableSnapshot } from '../../old-formats/format-2-snapshot.ts';
+import type { KnownDirectory } from '../../storage/descriptions.ts';
+import { directoryIdOf } from '../../storage/directory/identity.ts';
+import { nodeFileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { BackupWriter } from '../../storage/snapshot/backup-file.ts';
+import type { FilePaths } from '../../storage/snapshot/piece-file.ts';
+import { listSnapshots, SnapshotFileReader } from '../../storage/snapshot/snapshot-files.ts';
+import type { SnapshotName } from '../../storage/storage.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
 
 /** A snapshot and the directory of the node that has it. */
 interface Found extends KnownDirectory {

@@ -15,22 +15,22 @@
  * must be durable, and are run by `inSteps` (`in-steps.ts`).
  */
 
-import { RaftError } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
-import type { Identity, KnownDirectory, StoredCodec } from '../../storage/descriptions.js';
+import { RaftError } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { Identity, KnownDirectory, StoredCodec } from '../../storage/descriptions.ts';
 import {
   checkCodec,
   checkMachines,
   directoryIdOf,
   writeIdentity,
-} from '../../storage/directory/identity.js';
-import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
-import { discardStaged } from '../../storage/directory/replacement.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { sharedFormat } from '../../storage/format.js';
-import type { FileStorageOptions } from '../../storage/index.js';
-import { storageFailure, withRepairAdvice } from '../../storage/storage-error.js';
-import { bootstrap, untilDurable } from './bootstrap.js';
+} from '../../storage/directory/identity.ts';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.ts';
+import { discardStaged } from '../../storage/directory/replacement.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { sharedFormat } from '../../storage/format.ts';
+import type { FileStorageOptions } from '../../storage/index.ts';
+import { storageFailure, withRepairAdvice } from '../../storage/storage-error.ts';
+import { bootstrap, untilDurable } from './bootstrap.ts';
 import {
   type Decision,
   decide,
@@ -38,14 +38,14 @@ import {
   initialVerdictOf,
   type NodeVerdict,
   type Verdicts,
-} from './decision.js';
-import { type Directories, type Layout, type NodeLocations, pathIn } from './layout.js';
-import { hasChanged, hasIdentity } from './logged-members.js';
-import { assertUnchanged, surveyAt } from './lookup.js';
-import type { MembershipRecorder } from './membership-recorder.js';
-import { isCodecOf, recordedCodec } from './stored-codec.js';
-import { initialLimitsOf, replayFormatOf } from './stored-limits.js';
-import { findingIn, readLogs, type Survey } from './survey.js';
+} from './decision.ts';
+import { type Directories, type Layout, type NodeLocations, pathIn } from './layout.ts';
+import { hasChanged, hasIdentity } from './logged-members.ts';
+import { assertUnchanged, surveyAt } from './lookup.ts';
+import type { MembershipRecorder } from './membership-recorder.ts';
+import { isCodecOf, recordedCodec } from './stored-codec.ts';
+import { initialLimitsOf, replayFormatOf } from './stored-limits.ts';
+import { findingIn, readLogs, type Survey } from './survey.ts';
 import {
   catchError,
   hasMissedUpgrade,
@@ -53,7 +53,7 @@ import {
   type UpgradeOptions,
   upgradeLateNode,
   upgradeNodes,
-} from './upgrade.js';
+} from './upgrade.ts';
 
 /** A node's directory, with the error that keeps the node from using it, if any. */
 export interface NodeDirectory {

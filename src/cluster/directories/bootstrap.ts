@@ -9,14 +9,14 @@
  * The caller must hold the directory locks and run the generators with `inSteps` (`in-steps.ts`).
  */
 
-import type { NodeId } from '../../raft/index.js';
-import type { Identity, StoredCodec } from '../../storage/descriptions.js';
-import { directoryIdOf, writeIdentity } from '../../storage/directory/identity.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { dataFormat } from '../../storage/format.js';
-import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
-import { attempt, storageFailure } from '../../storage/storage-error.js';
-import type { Directories } from './layout.js';
+import type { NodeId } from '../../raft/index.ts';
+import type { Identity, StoredCodec } from '../../storage/descriptions.ts';
+import { directoryIdOf, writeIdentity } from '../../storage/directory/identity.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { dataFormat } from '../../storage/format.ts';
+import { type FileStorageOptions, openFileStorage } from '../../storage/index.ts';
+import { attempt, storageFailure } from '../../storage/storage-error.ts';
+import type { Directories } from './layout.ts';
 
 interface NewCluster {
   readonly clusterId: string;

@@ -5,8 +5,8 @@
  */
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
 
 /** The output directories of Next.js, SvelteKit, Nuxt and Nitro. */
 const outputNames: readonly string[] = ['.next', '.svelte-kit', '.nuxt', '.output'];

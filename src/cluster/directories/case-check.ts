@@ -3,8 +3,8 @@
  * case. On the default file systems of Windows and macOS, nodes such as `a` and `A` would share one
  * directory.
  */
-import { optionError } from '../../base/options/options.js';
-import { differOnlyInCase } from '../../storage/directory/path-checks.js';
+import { optionError } from '../../base/options/options.ts';
+import { differOnlyInCase } from '../../storage/directory/path-checks.ts';
 
 /**
  * Throws `RAFT_INVALID_OPTION` if two of these absolute paths are the same directory spelled in

@@ -7,14 +7,14 @@
  * directory again. The locking protocol itself is in `storage/directory/directory-lock.ts`.
  */
 
-import type { RaftError } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
+import type { RaftError } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
 import {
   createAndLockDirectory,
   type DirectoryLock,
-} from '../../storage/directory/directory-lock.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { fileRemovedError, storageFailure } from '../../storage/storage-error.js';
+} from '../../storage/directory/directory-lock.ts';
+import { readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { fileRemovedError, storageFailure } from '../../storage/storage-error.ts';
 
 export class DirectoryClaims {
   readonly #locks = new Map<NodeId, DirectoryLock>();

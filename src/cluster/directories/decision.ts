@@ -14,27 +14,27 @@
  * where one may have run.
  */
 import { basename } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import { nodesOfMainCluster } from '../../storage/directory/identity.js';
-import { mostUpToDate } from '../../storage/node-contents.js';
+import { RaftError } from '../../base/errors.ts';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import { nodesOfMainCluster } from '../../storage/directory/identity.ts';
+import { mostUpToDate } from '../../storage/node-contents.ts';
 import {
   appendAdvice,
   isDataLoss,
   repairAdviceFor,
   withRecoveryAdvice,
   withRepairAdvice,
-} from '../../storage/storage-error.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { foldersOf } from './found-clusters.js';
+} from '../../storage/storage-error.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { foldersOf } from './found-clusters.ts';
 import {
   commonParentOf,
   formatNodeList,
   homeOf,
   type NodeLocations,
   signpostIn,
-} from './layout.js';
+} from './layout.ts';
 import {
   contradicts,
   type DirectoryWithLog,
@@ -44,9 +44,9 @@ import {
   readableAmong,
   staleCopiesAmong,
   votersOf,
-} from './logged-members.js';
-import { rivalRecoveries } from './rival-recoveries.js';
-import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.js';
+} from './logged-members.ts';
+import { rivalRecoveries } from './rival-recoveries.ts';
+import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.ts';
 
 /** A node's directory, with the error that keeps the node from using it, if any. */
 export interface NodeVerdict extends Finding {

@@ -2,11 +2,11 @@
  * Translates a cluster's options into the options of `NodeDirectories`, which locks, bootstraps and
  * upgrades the nodes' data directories at startup.
  */
-import type { Machine } from '../../protocol/custom-machine.js';
-import { loadMachine } from '../../replica/node/machine-module.js';
-import { serialWindowOf } from '../node-spec.js';
-import type { ResolvedOptions } from '../options.js';
-import type { NodeDirectoryOptions } from './node-directories.js';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import { loadMachine } from '../../replica/node/machine-module.ts';
+import { serialWindowOf } from '../node-spec.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { NodeDirectoryOptions } from './node-directories.ts';
 
 export function directoryOptionsOf(
   options: ResolvedOptions,

@@ -5,12 +5,12 @@
  * its ownership claim (lock file). This file removes the claims of dead processes from such
  * directories, and then the directories themselves if they are empty.
  */
-import { removeIfEmpty } from '../../storage/directory/path-checks.js';
-import { isClaimName } from '../../storage/owner/claim.js';
-import { removeDeadClaims } from '../../storage/owner/lock.js';
-import { foldersOf } from './found-clusters.js';
-import type { NodeLocations } from './layout.js';
-import { findingIn, type Survey } from './survey.js';
+import { removeIfEmpty } from '../../storage/directory/path-checks.ts';
+import { isClaimName } from '../../storage/owner/claim.ts';
+import { removeDeadClaims } from '../../storage/owner/lock.ts';
+import { foldersOf } from './found-clusters.ts';
+import type { NodeLocations } from './layout.ts';
+import { findingIn, type Survey } from './survey.ts';
 
 /**
  * Removes the leftover directories. Never rejects.

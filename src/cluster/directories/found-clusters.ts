@@ -16,29 +16,29 @@
  * `dataDir`.
  */
 import { isAbsolute, join, resolve } from 'node:path';
-import type { NodeId } from '../../raft/index.js';
-import { nodesOfMainCluster } from '../../storage/directory/identity.js';
-import type { StoredMembership } from '../../storage/directory/members-file.js';
+import type { NodeId } from '../../raft/index.ts';
+import { nodesOfMainCluster } from '../../storage/directory/identity.ts';
+import type { StoredMembership } from '../../storage/directory/members-file.ts';
 import {
   type Directories,
   formatNodeList,
   type NodeLocations,
   pathIn,
   signpostIn,
-} from './layout.js';
+} from './layout.ts';
 import {
   hasIdentity,
   hasRemoved,
   type IdentifiedDirectory,
   recordFromLogs,
-} from './logged-members.js';
+} from './logged-members.ts';
 import {
   type Finding,
   findingIn,
   type MembersFile,
   membershipRecordIn,
   type Survey,
-} from './survey.js';
+} from './survey.ts';
 
 export interface FoundCluster extends NodeLocations {
   readonly clusterId: string;

@@ -7,9 +7,9 @@
  * `yield`.
  */
 
-import { nextTurn } from '../../base/time/clock.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
+import { nextTurn } from '../../base/time/clock.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.ts';
 
 /**
  * Runs the generator that `work` returns to completion.

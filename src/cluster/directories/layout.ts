@@ -13,10 +13,10 @@
  */
 
 import { dirname, join, relative, sep } from 'node:path';
-import type { NodeId } from '../../raft/index.js';
-import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
-import type { KnownDirectory } from '../../storage/descriptions.js';
-import { membersFilePath, type StoredMembership } from '../../storage/directory/members-file.js';
+import type { NodeId } from '../../raft/index.ts';
+import { socketPlacesOf } from '../../sharing/socket/socket-folder.ts';
+import type { KnownDirectory } from '../../storage/descriptions.ts';
+import { membersFilePath, type StoredMembership } from '../../storage/directory/members-file.ts';
 
 /** The absolute path of each node's directory, by node name. */
 export type Directories = Readonly<Record<NodeId, string>>;

@@ -6,11 +6,11 @@
  * to fit them.
  */
 
-import { tryOrUndefined } from '../../base/errors.js';
-import type { Identity } from '../../storage/descriptions.js';
-import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
-import { recoverWal } from '../../storage/wal/wal-recovery.js';
-import type { ResolvedOptions } from '../options.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import type { Identity } from '../../storage/descriptions.ts';
+import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.ts';
+import { recoverWal } from '../../storage/wal/wal-recovery.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 export type LogCapacity = Pick<ResolvedOptions, 'entryBytesMax' | 'logBytesMax'>;
 

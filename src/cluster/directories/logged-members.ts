@@ -10,14 +10,14 @@
  * (`sharesVoterList`). If the configurations have no list in common, a change between them has been
  * committed.
  */
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import type { Identity } from '../../storage/descriptions.js';
-import type { StoredMembership } from '../../storage/directory/members-file.js';
-import { mostUpToDate } from '../../storage/node-contents.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { formatNodeList } from './layout.js';
-import type { Finding, StoredLog } from './survey.js';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import type { Identity } from '../../storage/descriptions.ts';
+import type { StoredMembership } from '../../storage/directory/members-file.ts';
+import { mostUpToDate } from '../../storage/node-contents.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { formatNodeList } from './layout.ts';
+import type { Finding, StoredLog } from './survey.ts';
 
 /** A directory whose identity file could be read. */
 export type IdentifiedDirectory = Finding & { readonly identity: Identity };

@@ -7,12 +7,12 @@
  * start therefore checks the result again afterwards with `assertUnchanged`.
  */
 
-import { RaftError } from '../../base/errors.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import type { RecoveryOptions } from '../../storage/wal/wal-recovery.js';
-import { clustersIn, type FoundCluster } from './found-clusters.js';
-import { type Directories, formatNodeList, homeOf, type Layout } from './layout.js';
-import { readLogs, type Survey, surveyOf } from './survey.js';
+import { RaftError } from '../../base/errors.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import type { RecoveryOptions } from '../../storage/wal/wal-recovery.ts';
+import { clustersIn, type FoundCluster } from './found-clusters.ts';
+import { type Directories, formatNodeList, homeOf, type Layout } from './layout.ts';
+import { readLogs, type Survey, surveyOf } from './survey.ts';
 
 export interface Lookup {
   readonly survey: Survey;

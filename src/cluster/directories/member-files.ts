@@ -9,29 +9,29 @@
  */
 
 import { basename, dirname, join, resolve } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { checkOption, optionError, text } from '../../base/options/options.js';
-import type { NodeId } from '../../raft/index.js';
-import type { Identity, KnownDirectory } from '../../storage/descriptions.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { checkOption, optionError, text } from '../../base/options/options.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { Identity, KnownDirectory } from '../../storage/descriptions.ts';
 import {
   directoryIdOf,
   identityPath,
   readIdentity,
   writeIdentity,
-} from '../../storage/directory/identity.js';
+} from '../../storage/directory/identity.ts';
 import {
   membersFilePath,
   readMembersFile,
   type StoredMembership,
   writeMembersFile,
-} from '../../storage/directory/members-file.js';
-import { isNonDirectory, isSameDirectory } from '../../storage/directory/path-checks.js';
-import { ballastName } from '../../storage/disk-space.js';
-import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
-import { checkDirectoryName } from '../data-dir-names.js';
-import { checkFolderName } from '../options.js';
-import { type Directories, homeOf, isSignpostName, type Layout } from './layout.js';
+} from '../../storage/directory/members-file.ts';
+import { isNonDirectory, isSameDirectory } from '../../storage/directory/path-checks.ts';
+import { ballastName } from '../../storage/disk-space.ts';
+import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { type FileStorageOptions, openFileStorage } from '../../storage/index.ts';
+import { checkDirectoryName } from '../data-dir-names.ts';
+import { checkFolderName } from '../options.ts';
+import { type Directories, homeOf, isSignpostName, type Layout } from './layout.ts';
 
 const logFile = /^(?:(?:\d{10}|next)\.wal|\d{16}-\d{16}\.snapshot|unfinished\.snapshot-part)/;
 /**

@@ -16,26 +16,26 @@
  */
 
 import { dirname } from 'node:path';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import type { Identity } from '../../storage/descriptions.js';
-import { readIdentity } from '../../storage/directory/identity.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import type { Identity } from '../../storage/descriptions.ts';
+import { readIdentity } from '../../storage/directory/identity.ts';
 import {
   membersFilePath,
   readMembersFile,
   type StoredMembership,
   writeMembersFile,
-} from '../../storage/directory/members-file.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import type { FileStorageOptions } from '../../storage/index.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
-import { initialMembershipRecord } from './logged-members.js';
-import { createNodeFiles, deleteNodeFiles } from './member-files.js';
-import { membershipRecordOf } from './stored-membership.js';
-import { catchError } from './upgrade.js';
+} from '../../storage/directory/members-file.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import type { FileStorageOptions } from '../../storage/index.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.ts';
+import { initialMembershipRecord } from './logged-members.ts';
+import { createNodeFiles, deleteNodeFiles } from './member-files.ts';
+import { membershipRecordOf } from './stored-membership.ts';
+import { catchError } from './upgrade.ts';
 
 export class MembershipRecorder {
   /** Empty until `Admission` has read or chosen the cluster's id. */

@@ -7,17 +7,17 @@
  * store instead of its data.
  */
 import { basename, dirname, join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import type { Identity } from '../../storage/descriptions.js';
-import { isLocked } from '../../storage/directory/directory-lock.js';
-import { readIdentity } from '../../storage/directory/identity.js';
-import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
-import type { ResolvedOptions } from '../options.js';
-import { rejectBuildOutput } from './build-output.js';
-import { decide, nodeMismatchError } from './decision.js';
-import { type Directories, formatNodeList, homeOf } from './layout.js';
-import { lookUp, surveyAt } from './lookup.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { Identity } from '../../storage/descriptions.ts';
+import { isLocked } from '../../storage/directory/directory-lock.ts';
+import { readIdentity } from '../../storage/directory/identity.ts';
+import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { rejectBuildOutput } from './build-output.ts';
+import { decide, nodeMismatchError } from './decision.ts';
+import { type Directories, formatNodeList, homeOf } from './layout.ts';
+import { lookUp, surveyAt } from './lookup.ts';
 
 /** The directory of an existing node. */
 interface Found {

@@ -14,33 +14,33 @@
  *    (`storage/directory/footprint.ts`).
  */
 
-import { isRaftError, RaftError } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
-import type { Identity, StoredCodec } from '../../storage/descriptions.js';
-import { StartupFootprint } from '../../storage/directory/footprint.js';
-import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
-import { readIdentity, writeIdentity } from '../../storage/directory/identity.js';
-import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
-import { removeIfEmpty } from '../../storage/directory/path-checks.js';
-import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { Admission, type AdmissionOptions, type NodeDirectory } from './admission.js';
-import { DirectoryClaims } from './claims.js';
-import { decide } from './decision.js';
-import { removeLeftoverDirectories } from './former-nodes.js';
-import { inSteps } from './in-steps.js';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { Identity, StoredCodec } from '../../storage/descriptions.ts';
+import { StartupFootprint } from '../../storage/directory/footprint.ts';
+import { GradualRemoval } from '../../storage/directory/gradual-removal.ts';
+import { readIdentity, writeIdentity } from '../../storage/directory/identity.ts';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.ts';
+import { removeIfEmpty } from '../../storage/directory/path-checks.ts';
+import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { Admission, type AdmissionOptions, type NodeDirectory } from './admission.ts';
+import { DirectoryClaims } from './claims.ts';
+import { decide } from './decision.ts';
+import { removeLeftoverDirectories } from './former-nodes.ts';
+import { inSteps } from './in-steps.ts';
 import {
   commonParentOf,
   type Directories,
   type Layout,
   type NodeLocations,
   pathIn,
-} from './layout.js';
-import { hasIdentity } from './logged-members.js';
-import { surveyAt } from './lookup.js';
-import { assertUnused, newDirectoryOf } from './member-files.js';
-import { MembershipRecorder } from './membership-recorder.js';
-import { findingIn } from './survey.js';
+} from './layout.ts';
+import { hasIdentity } from './logged-members.ts';
+import { surveyAt } from './lookup.ts';
+import { assertUnused, newDirectoryOf } from './member-files.ts';
+import { MembershipRecorder } from './membership-recorder.ts';
+import { findingIn } from './survey.ts';
 
 export interface NodeDirectoryOptions extends AdmissionOptions {
   readonly directories: Readonly<Record<NodeId, string>>;

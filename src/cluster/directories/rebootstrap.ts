@@ -11,16 +11,16 @@
  *
  * A crash leaves either the old cluster or the new one, as `upgrade.ts` explains.
  */
-import { encodeConfiguration } from '../../protocol/configuration-entry.js';
-import type { Configuration, Entry } from '../../raft/index.js';
-import type { StoredMembership } from '../../storage/directory/members-file.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import type { NodeContents } from '../../storage/node-contents.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
-import { putSignpost } from './membership-recorder.js';
-import { membershipRecordOf } from './stored-membership.js';
-import { catchError, type NodeReplacement, replaceNodes } from './upgrade.js';
+import { encodeConfiguration } from '../../protocol/configuration-entry.ts';
+import type { Configuration, Entry } from '../../raft/index.ts';
+import type { StoredMembership } from '../../storage/directory/members-file.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import type { NodeContents } from '../../storage/node-contents.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.ts';
+import { putSignpost } from './membership-recorder.ts';
+import { membershipRecordOf } from './stored-membership.ts';
+import { catchError, type NodeReplacement, replaceNodes } from './upgrade.ts';
 
 export interface RebootstrapPlan {
   readonly layout: Pick<Layout, 'founders' | 'stored'>;

@@ -6,28 +6,28 @@
  * most up-to-date log as the source for all survivors, and determines the new membership.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { mostUpToDate } from '../../storage/node-contents.js';
-import { withoutRepairAdvice } from '../../storage/storage-error.js';
-import type { MembershipRecord } from '../membership/membership-record.js';
-import { votersMax } from '../membership/plan.js';
-import { decide } from './decision.js';
-import { type FoundCluster, foldersOf } from './found-clusters.js';
-import { type Directories, pathIn } from './layout.js';
+import { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { mostUpToDate } from '../../storage/node-contents.ts';
+import { withoutRepairAdvice } from '../../storage/storage-error.ts';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import { votersMax } from '../membership/plan.ts';
+import { decide } from './decision.ts';
+import { type FoundCluster, foldersOf } from './found-clusters.ts';
+import { type Directories, pathIn } from './layout.ts';
 import {
   type DirectoryWithLog,
   type IdentifiedDirectory,
   readableAmong,
   votersOf,
-} from './logged-members.js';
-import { lookUp } from './lookup.js';
-import { rivalRecoveries } from './rival-recoveries.js';
-import { type Finding, findingIn, type Survey } from './survey.js';
-import { isInterrupted } from './upgrade.js';
+} from './logged-members.ts';
+import { lookUp } from './lookup.ts';
+import { rivalRecoveries } from './rival-recoveries.ts';
+import { type Finding, findingIn, type Survey } from './survey.ts';
+import { isInterrupted } from './upgrade.ts';
 
 /** What is left of a cluster on disk. */
 export interface Remains extends FoundCluster {

@@ -7,13 +7,13 @@
  * cluster id. Writes that only the lost nodes had are gone, so the new log ends with an entry that
  * skips ahead in the revision numbers to avoid reusing theirs.
  */
-import { RaftError } from '../../base/errors.js';
-import { skipEntry } from '../../state-machine/commands/revision-skip.js';
-import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { whyLocked } from '../../storage/owner/lock.js';
-import { endingWith, rebootstrap } from './rebootstrap.js';
-import type { RecoveryPlan, Remains } from './recovery-plan.js';
+import { RaftError } from '../../base/errors.ts';
+import { skipEntry } from '../../state-machine/commands/revision-skip.ts';
+import { lockDirectories } from '../../storage/directory/directory-lock.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { whyLocked } from '../../storage/owner/lock.ts';
+import { endingWith, rebootstrap } from './rebootstrap.ts';
+import type { RecoveryPlan, Remains } from './recovery-plan.ts';
 
 /** Rejects with `RAFT_STORAGE_LOCKED` if a process is running one of the nodes. Writes nothing. */
 export async function assertClosed({ folders }: Remains): Promise<void> {

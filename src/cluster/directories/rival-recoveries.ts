@@ -6,11 +6,11 @@
  * unavailable. The two resulting clusters supersede the same id but not each other. Neither is
  * newer, and each may have writes that the other lacks, so an operator must choose one.
  */
-import { RaftError } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
-import { seedsOf } from './found-clusters.js';
-import { formatNodeList } from './layout.js';
-import type { Survey } from './survey.js';
+import { RaftError } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { seedsOf } from './found-clusters.ts';
+import { formatNodeList } from './layout.ts';
+import type { Survey } from './survey.ts';
 
 /**
  * Returns a `RAFT_STORAGE_CORRUPT` error if the surveyed directories contain rival recoveries, and

@@ -7,25 +7,25 @@
  * records, and each custom state machine is replaced with a placeholder.
  */
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
-import type { CodecName } from '../../api/codec.js';
-import { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { absentMachineUrl } from '../../replica/node/absent-machine.js';
-import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
-import type { MachineNames } from '../../storage/descriptions.js';
-import { nodesOfMainCluster } from '../../storage/directory/identity.js';
-import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
-import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
-import { dataFormat } from '../../storage/format.js';
-import type { ClusterOptions } from '../public-options.js';
-import { allNodesLostError } from './decision.js';
-import { foldersOf } from './found-clusters.js';
-import { type Directories, pathIn } from './layout.js';
-import { hasIdentity, type IdentifiedDirectory } from './logged-members.js';
-import { type Lookup, lookUp } from './lookup.js';
-import { recordedCodec } from './stored-codec.js';
-import { recordedLimits } from './stored-limits.js';
-import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.js';
+import type { CodecName } from '../../api/codec.ts';
+import { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { absentMachineUrl } from '../../replica/node/absent-machine.ts';
+import { socketPlacesOf } from '../../sharing/socket/socket-folder.ts';
+import type { MachineNames } from '../../storage/descriptions.ts';
+import { nodesOfMainCluster } from '../../storage/directory/identity.ts';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.ts';
+import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.ts';
+import { dataFormat } from '../../storage/format.ts';
+import type { ClusterOptions } from '../public-options.ts';
+import { allNodesLostError } from './decision.ts';
+import { foldersOf } from './found-clusters.ts';
+import { type Directories, pathIn } from './layout.ts';
+import { hasIdentity, type IdentifiedDirectory } from './logged-members.ts';
+import { type Lookup, lookUp } from './lookup.ts';
+import { recordedCodec } from './stored-codec.ts';
+import { recordedLimits } from './stored-limits.ts';
+import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.ts';
 
 export interface StoredCluster {
   /**

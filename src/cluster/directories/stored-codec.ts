@@ -6,16 +6,16 @@
  * candidate codec on sample values from the log before it is recorded.
  */
 
-import { type CodecName, codecs } from '../../api/codec.js';
-import { tryOrUndefined } from '../../base/errors.js';
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { op } from '../../protocol/command.js';
-import type { KnownDirectory } from '../../storage/descriptions.js';
-import { nodesOfMainCluster } from '../../storage/directory/identity.js';
-import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { readContents } from '../../storage/node-contents.js';
-import { BackupReader } from '../../storage/snapshot/backup-file.js';
-import type { ResolvedOptions } from '../options.js';
+import { type CodecName, codecs } from '../../api/codec.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { op } from '../../protocol/command.ts';
+import type { KnownDirectory } from '../../storage/descriptions.ts';
+import { nodesOfMainCluster } from '../../storage/directory/identity.ts';
+import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { readContents } from '../../storage/node-contents.ts';
+import { BackupReader } from '../../storage/snapshot/backup-file.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 /** How many values are decoded as a test before a codec is recorded for data that has none. */
 const samplesMax = 100;

@@ -11,13 +11,13 @@
  * Nodes can disagree if one of them missed a start, so each reader picks a single value for all.
  */
 
-import { checkOptions } from '../../base/options/options.js';
-import { storeBytesDefault } from '../../state-machine/capacity.js';
-import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
-import { nodesOfMainCluster } from '../../storage/directory/identity.js';
-import { replayedFormat, settingsFormat } from '../../storage/format.js';
-import { unconstrainedStoreBytes } from '../memory-limit.js';
-import { clusterOptions, type ResolvedOptions } from '../options.js';
+import { checkOptions } from '../../base/options/options.ts';
+import { storeBytesDefault } from '../../state-machine/capacity.ts';
+import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.ts';
+import { nodesOfMainCluster } from '../../storage/directory/identity.ts';
+import { replayedFormat, settingsFormat } from '../../storage/format.ts';
+import { unconstrainedStoreBytes } from '../memory-limit.ts';
+import { clusterOptions, type ResolvedOptions } from '../options.ts';
 
 const names: readonly (keyof ResolvedOptions & string)[] = [
   'entryBytesMax',

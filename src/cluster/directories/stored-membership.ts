@@ -3,8 +3,8 @@
  * `members.json`, which also has paths, a version and the cluster id. An on-disk cluster starts
  * with this membership.
  */
-import type { MembershipRecord } from '../membership/membership-record.js';
-import type { ResolvedOptions } from '../options.js';
+import type { MembershipRecord } from '../membership/membership-record.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 /**
  * Returns the membership that `resolveStored` read from disk, or `undefined` if no record is

@@ -6,19 +6,19 @@
  * after nodes were added, removed or replaced. `resolveStored` finds the stored cluster that those
  * options refer to, and substitutes its current nodes and their directories.
  */
-import { tryOrUndefined } from '../../base/errors.js';
-import { checkOption, integer } from '../../base/options/options.js';
-import type { StoredMembership } from '../../storage/directory/members-file.js';
-import { hasDataError } from '../../storage/directory/restore.js';
-import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { fitToProcess } from '../default-limits.js';
-import { type ResolvedOptions, resolveOptions, withDefaults } from '../options.js';
-import type { ClusterOptions } from '../public-options.js';
-import { nodeMismatchError } from './decision.js';
-import type { FoundCluster } from './found-clusters.js';
-import { type Directories, formatNodeList, homeOf } from './layout.js';
-import { lookUp } from './lookup.js';
-import { findingIn } from './survey.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { checkOption, integer } from '../../base/options/options.ts';
+import type { StoredMembership } from '../../storage/directory/members-file.ts';
+import { hasDataError } from '../../storage/directory/restore.ts';
+import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { fitToProcess } from '../default-limits.ts';
+import { type ResolvedOptions, resolveOptions, withDefaults } from '../options.ts';
+import type { ClusterOptions } from '../public-options.ts';
+import { nodeMismatchError } from './decision.ts';
+import type { FoundCluster } from './found-clusters.ts';
+import { type Directories, formatNodeList, homeOf } from './layout.ts';
+import { lookUp } from './lookup.ts';
+import { findingIn } from './survey.ts';
 
 /**
  * A cluster with a stored membership record (`members.json`). `founders` are its initial members.

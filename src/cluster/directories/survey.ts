@@ -13,24 +13,24 @@
  * interpret the survey, and do no I/O.
  */
 import { basename, join, resolve } from 'node:path';
-import { type RaftError, tryOrUndefined } from '../../base/errors.js';
-import { decodeConfiguration } from '../../protocol/configuration-entry.js';
-import type { Configuration } from '../../raft/index.js';
-import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
-import type { Identity } from '../../storage/descriptions.js';
-import { identityPath, readIdentity } from '../../storage/directory/identity.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { decodeConfiguration } from '../../protocol/configuration-entry.ts';
+import type { Configuration } from '../../raft/index.ts';
+import { membershipIn } from '../../state-machine/snapshot/snapshot-header.ts';
+import type { Identity } from '../../storage/descriptions.ts';
+import { identityPath, readIdentity } from '../../storage/directory/identity.ts';
 import {
   membersFilePath,
   readMembersFile,
   type StoredMembership,
-} from '../../storage/directory/members-file.js';
-import { canonicalIdOf } from '../../storage/directory/path-checks.js';
-import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { type NodeContents, readContents } from '../../storage/node-contents.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import type { RecoveryOptions } from '../../storage/wal/wal-recovery.js';
-import { commonParentOf, type Directories, isSignpostName, pathIn } from './layout.js';
+} from '../../storage/directory/members-file.ts';
+import { canonicalIdOf } from '../../storage/directory/path-checks.ts';
+import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { type NodeContents, readContents } from '../../storage/node-contents.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import type { RecoveryOptions } from '../../storage/wal/wal-recovery.ts';
+import { commonParentOf, type Directories, isSignpostName, pathIn } from './layout.ts';
 
 /**
  * A membership record file: in a node's directory, or as a signpost (an extra copy) in the

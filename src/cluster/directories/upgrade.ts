@@ -16,24 +16,24 @@
  * wherever earlier writes must be durable, and are run by `inSteps` (`in-steps.ts`).
  */
 
-import { type ConversionOptions, convertFormat1 } from '../../old-formats/format-1-log.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import { majorityOf } from '../../raft/quorum.js';
-import type { Identity, KnownDirectory } from '../../storage/descriptions.js';
-import { checkMachines, writeIdentity } from '../../storage/directory/identity.js';
+import { type ConversionOptions, convertFormat1 } from '../../old-formats/format-1-log.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import { majorityOf } from '../../raft/quorum.ts';
+import type { Identity, KnownDirectory } from '../../storage/descriptions.ts';
+import { checkMachines, writeIdentity } from '../../storage/directory/identity.ts';
 import {
   commit,
   discardStaged,
   finish,
   type Replacement,
   stage,
-} from '../../storage/directory/replacement.js';
-import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { dataFormat, sharedFormat } from '../../storage/format.js';
-import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.js';
-import { storageFailure, withRepairAdvice } from '../../storage/storage-error.js';
-import type { Directories } from './layout.js';
-import { type Finding, findingIn, surveyOf } from './survey.js';
+} from '../../storage/directory/replacement.ts';
+import type { FileSystem } from '../../storage/file-system/file-system.ts';
+import { dataFormat, sharedFormat } from '../../storage/format.ts';
+import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.ts';
+import { storageFailure, withRepairAdvice } from '../../storage/storage-error.ts';
+import type { Directories } from './layout.ts';
+import { type Finding, findingIn, surveyOf } from './survey.ts';
 
 export interface UpgradeOptions extends Omit<ConversionOptions, 'isStore' | 'isMixed'> {
   readonly segmentBytes?: number | undefined;

@@ -4,9 +4,9 @@
  * replaces the objects with their ids at run time.
  */
 
-import { copyFields, fieldNames, isRecord } from '../../base/options/fields.js';
-import { optionError } from '../../base/options/options.js';
-import type { Client } from '../../client/client.js';
+import { copyFields, fieldNames, isRecord } from '../../base/options/fields.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { Client } from '../../client/client.ts';
 
 /**
  * The options of a network fault, as passed to `cluster.partition()` or `cluster.link()`. The

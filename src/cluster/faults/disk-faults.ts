@@ -10,8 +10,8 @@ import {
   type OptionTable,
   optional,
   optionError,
-} from '../../base/options/options.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
+} from '../../base/options/options.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
 
 export type { DiskFaults };
 

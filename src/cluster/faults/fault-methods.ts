@@ -3,19 +3,19 @@
  * `NetworkFaults` do the work.
  */
 
-import type { WaitOptions } from '../../base/time/waiting.js';
-import type { Client } from '../../client/client.js';
-import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions, Rule } from '../../network/rule.js';
-import type { Selector } from '../../network/selector.js';
-import type { NodeId } from '../../raft/index.js';
-import type { HeldMessage, SeenMessage } from '../../status/network-status.js';
-import type { OrClient, WithClients } from './client-objects.js';
-import type { DiskFaults } from './disk-faults.js';
-import type { Fault, InjectedMessage } from './network-faults.js';
-import type { CrashOptions } from './node-faults.js';
-import type { SlowMotionOptions } from './slow-motion.js';
+import type { WaitOptions } from '../../base/time/waiting.ts';
+import type { Client } from '../../client/client.ts';
+import type { PartitionOptions, ReleaseOptions } from '../../network/installed.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions, Rule } from '../../network/rule.ts';
+import type { Selector } from '../../network/selector.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { HeldMessage, SeenMessage } from '../../status/network-status.ts';
+import type { OrClient, WithClients } from './client-objects.ts';
+import type { DiskFaults } from './disk-faults.ts';
+import type { Fault, InjectedMessage } from './network-faults.ts';
+import type { CrashOptions } from './node-faults.ts';
+import type { SlowMotionOptions } from './slow-motion.ts';
 
 /** The methods that inject faults into a cluster's nodes, network and disks, and heal them. */
 export interface FaultMethods {

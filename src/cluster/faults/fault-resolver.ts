@@ -6,16 +6,16 @@
  * objects with their ids, and rejects a fault that could have no effect.
  */
 
-import { isRecord } from '../../base/options/fields.js';
-import { checkOption } from '../../base/options/options.js';
-import type { Prng } from '../../base/prng.js';
-import type { Participants } from '../../network/coverage.js';
-import type { Link } from '../../network/link.js';
-import { cutLinks, type PartitionShape } from '../../network/partition.js';
-import type { Direction, Ends, LinkOptions, Rule } from '../../network/rule.js';
-import { isRole, resolve, type Selector, type SelectorContext } from '../../network/selector.js';
-import { type WithClients, withIds } from './client-objects.js';
-import { checkCut, checkLinkScope, checkRuleScope } from './fault-scope.js';
+import { isRecord } from '../../base/options/fields.ts';
+import { checkOption } from '../../base/options/options.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Participants } from '../../network/coverage.ts';
+import type { Link } from '../../network/link.ts';
+import { cutLinks, type PartitionShape } from '../../network/partition.ts';
+import type { Direction, Ends, LinkOptions, Rule } from '../../network/rule.ts';
+import { isRole, resolve, type Selector, type SelectorContext } from '../../network/selector.ts';
+import { type WithClients, withIds } from './client-objects.ts';
+import { checkCut, checkLinkScope, checkRuleScope } from './fault-scope.ts';
 
 /**
  * Accessors for the current state of the cluster, which are called each time a fault is resolved.

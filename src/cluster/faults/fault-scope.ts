@@ -15,14 +15,14 @@ import {
   oneOf,
   optionError,
   unknownNode,
-} from '../../base/options/options.js';
-import { covers, type Participants } from '../../network/coverage.js';
-import type { Link } from '../../network/link.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions, Rule } from '../../network/rule.js';
-import { type CheckedRule, checkLink, checkRule } from '../../network/rule.js';
-import { clientFrame } from '../../protocol/frames.js';
-import { fieldsOf, frameName } from '../../replica/wire.js';
+} from '../../base/options/options.ts';
+import { covers, type Participants } from '../../network/coverage.ts';
+import type { Link } from '../../network/link.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions, Rule } from '../../network/rule.ts';
+import { type CheckedRule, checkLink, checkRule } from '../../network/rule.ts';
+import { clientFrame } from '../../protocol/frames.ts';
+import { fieldsOf, frameName } from '../../replica/wire.ts';
 
 const raftKinds: readonly string[] = Object.keys(fieldsOf);
 

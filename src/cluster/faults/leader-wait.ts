@@ -5,14 +5,14 @@
  * cannot know that a leader exists. The fault therefore waits for the next leader, and fails early
  * if the running and connected nodes cannot elect one.
  */
-import { isRaftError, RaftError } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
-import type { NodeStatus } from '../../status/status.js';
-import type { Assembly } from '../assembly.js';
-import type { Connectivity } from '../membership/host.js';
-import { electable } from '../membership/majority.js';
-import type { ClusterObserver } from '../observer.js';
-import type { Waits } from '../waits.js';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { NodeStatus } from '../../status/status.ts';
+import type { Assembly } from '../assembly.ts';
+import type { Connectivity } from '../membership/host.ts';
+import { electable } from '../membership/majority.ts';
+import type { ClusterObserver } from '../observer.ts';
+import type { Waits } from '../waits.ts';
 
 export interface LeaderWaitParts {
   readonly assembly: Assembly;

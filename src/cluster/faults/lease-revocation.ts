@@ -6,12 +6,12 @@
  * revoked leases left.
  */
 
-import { isRaftError } from '../../base/errors.js';
-import { checkOption, checkOptions, text, unknownNode } from '../../base/options/options.js';
-import { sleep } from '../../base/time/clock.js';
-import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.js';
-import { withIds } from './client-objects.js';
-import type { LeaderWaitParts } from './leader-wait.js';
+import { isRaftError } from '../../base/errors.ts';
+import { checkOption, checkOptions, text, unknownNode } from '../../base/options/options.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.ts';
+import { withIds } from './client-objects.ts';
+import type { LeaderWaitParts } from './leader-wait.ts';
 
 type Parts = Pick<LeaderWaitParts, 'assembly' | 'observer'>;
 

@@ -12,45 +12,45 @@
  * (`fault-resolver.ts`), and the effect of faults on clients' leases (`silent-clients.ts`).
  */
 
-import { throwUncaught } from '../../actor/actor.js';
-import { envelopeBytes, readEnvelope, writeEnvelope } from '../../actor/mailbox/envelope.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { type ActorId, supervisorId } from '../../actor/space.js';
-import { withoutPreloads } from '../../actor/supervisor/preloads.js';
-import type { Supervisor } from '../../actor/supervisor/supervisor.js';
-import { RaftError } from '../../base/errors.js';
-import { isRecord } from '../../base/options/fields.js';
-import { checkOptions, type OptionTable, text } from '../../base/options/options.js';
-import { Prng } from '../../base/prng.js';
-import { unscoped } from '../../base/runtime/scope.js';
+import { throwUncaught } from '../../actor/actor.ts';
+import { envelopeBytes, readEnvelope, writeEnvelope } from '../../actor/mailbox/envelope.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import { type ActorId, supervisorId } from '../../actor/space.ts';
+import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
+import type { Supervisor } from '../../actor/supervisor/supervisor.ts';
+import { RaftError } from '../../base/errors.ts';
+import { isRecord } from '../../base/options/fields.ts';
+import { checkOptions, type OptionTable, text } from '../../base/options/options.ts';
+import { Prng } from '../../base/prng.ts';
+import { unscoped } from '../../base/runtime/scope.ts';
 import {
   type Installed,
   type PartitionOptions,
   partitionOptions,
   type ReleaseOptions,
-} from '../../network/installed.js';
-import type { TrafficCounters } from '../../network/link.js';
-import { LiveNetwork } from '../../network/live/live-network.js';
-import { bufferOf, type RoutedFrame, type SeenFrame } from '../../network/live/router.js';
-import type { ThreadSpec } from '../../network/live/router-thread.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions, Rule } from '../../network/rule.js';
-import type { Selector } from '../../network/selector.js';
-import { ownerName } from '../../protocol/frames.js';
-import type { NodeId } from '../../raft/index.js';
-import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
-import { frameOfRecord } from '../../replica/records/record-frame.js';
-import { decodeMessage, frameName } from '../../replica/wire.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { FaultEffect, HeldMessage, SeenMessage } from '../../status/network-status.js';
-import { isAddressSpaceLimited } from '../address-space.js';
-import type { ClusterMembers } from '../members.js';
-import type { ResolvedOptions } from '../options.js';
-import { threadUrl } from '../thread-source.js';
-import type { WithClients } from './client-objects.js';
-import { FaultResolver } from './fault-resolver.js';
-import { SilentClients } from './silent-clients.js';
-import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
+} from '../../network/installed.ts';
+import type { TrafficCounters } from '../../network/link.ts';
+import { LiveNetwork } from '../../network/live/live-network.ts';
+import { bufferOf, type RoutedFrame, type SeenFrame } from '../../network/live/router.ts';
+import type { ThreadSpec } from '../../network/live/router-thread.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions, Rule } from '../../network/rule.ts';
+import type { Selector } from '../../network/selector.ts';
+import { ownerName } from '../../protocol/frames.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { type MessageRecord, recordOf } from '../../replica/records/message-record.ts';
+import { frameOfRecord } from '../../replica/records/record-frame.ts';
+import { decodeMessage, frameName } from '../../replica/wire.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { FaultEffect, HeldMessage, SeenMessage } from '../../status/network-status.ts';
+import { isAddressSpaceLimited } from '../address-space.ts';
+import type { ClusterMembers } from '../members.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { threadUrl } from '../thread-source.ts';
+import type { WithClients } from './client-objects.ts';
+import { FaultResolver } from './fault-resolver.ts';
+import { SilentClients } from './silent-clients.ts';
+import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-motion.ts';
 
 /**
  * A handle to an active network fault, such as a partition. Disposing the handle removes the fault

@@ -7,15 +7,15 @@
  * this class and document the behaviour.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { checkOptions, type Filled, flag, type OptionTable } from '../../base/options/options.js';
-import { systemClock } from '../../base/time/clock.js';
-import { needsLeader, type Selector } from '../../network/selector.js';
-import type { NodeId } from '../../raft/index.js';
-import type { Assembly } from '../assembly.js';
-import { checkFaults, type DiskFaults } from './disk-faults.js';
-import { rejectEmptyList } from './fault-scope.js';
-import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
+import { RaftError } from '../../base/errors.ts';
+import { checkOptions, type Filled, flag, type OptionTable } from '../../base/options/options.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { needsLeader, type Selector } from '../../network/selector.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { Assembly } from '../assembly.ts';
+import { checkFaults, type DiskFaults } from './disk-faults.ts';
+import { rejectEmptyList } from './fault-scope.ts';
+import { type LeaderWaitParts, nextLeader } from './leader-wait.ts';
 
 /** The options of `cluster.crash`. */
 export interface CrashOptions {

@@ -6,12 +6,12 @@
  * links would not affect them on its own. A silent client stops reading shared memory and loses its
  * leases, as it would on a real network.
  */
-import type { Space } from '../../actor/space.js';
-import type { LiveNetwork } from '../../network/live/live-network.js';
-import { LinkSet } from '../../network/partition.js';
-import { cutOffClients } from '../../network/reachability.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ClusterMembers } from '../members.js';
+import type { Space } from '../../actor/space.ts';
+import type { LiveNetwork } from '../../network/live/live-network.ts';
+import { LinkSet } from '../../network/partition.ts';
+import { cutOffClients } from '../../network/reachability.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ClusterMembers } from '../members.ts';
 
 export class SilentClients {
   /** The most recently elected leader. */

@@ -5,11 +5,11 @@
  * on that clock, the delay stays well within the election timeout, so the nodes behave normally and
  * the leader keeps its role.
  */
-import type { SharedClock } from '../../actor/shared-clock.js';
-import { decimal, type OptionTable } from '../../base/options/options.js';
-import type { Installed } from '../../network/installed.js';
-import type { Installer } from '../../network/installer.js';
-import type { ResolvedOptions } from '../options.js';
+import type { SharedClock } from '../../actor/shared-clock.ts';
+import { decimal, type OptionTable } from '../../base/options/options.ts';
+import type { Installed } from '../../network/installed.ts';
+import type { Installer } from '../../network/installer.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 /** The options of `cluster.slowMotion`. */
 export interface SlowMotionOptions {

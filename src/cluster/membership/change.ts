@@ -14,18 +14,18 @@
  * completes, new nodes are called "tentative".
  */
 
-import { bugError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { untilAborted } from '../../base/time/call-deadline.js';
-import { isMember } from '../../raft/configuration.js';
-import type { MemberChange, NodeId } from '../../raft/index.js';
-import { majorityOf } from '../../raft/quorum.js';
-import type { LeaderView } from '../../replica/membership/leader-changes.js';
-import type { CopyCheck } from './copy-check.js';
-import type { ChangeHost } from './host.js';
-import type { LeaderConnection } from './leader-connection.js';
-import { createNode, retireNode } from './node-lifecycle.js';
-import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
+import { bugError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { untilAborted } from '../../base/time/call-deadline.ts';
+import { isMember } from '../../raft/configuration.ts';
+import type { MemberChange, NodeId } from '../../raft/index.ts';
+import { majorityOf } from '../../raft/quorum.ts';
+import type { LeaderView } from '../../replica/membership/leader-changes.ts';
+import type { CopyCheck } from './copy-check.ts';
+import type { ChangeHost } from './host.ts';
+import type { LeaderConnection } from './leader-connection.ts';
+import { createNode, retireNode } from './node-lifecycle.ts';
+import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.ts';
 
 /** The delay before retrying a proposal that the leader has rejected temporarily. */
 const retryMs = 10;

@@ -18,18 +18,18 @@
  * `resume`, and each one waits until the previous change is settled.
  */
 
-import { failureOf } from '../../api/write-outcome.js';
-import { RaftError, type Settled } from '../../base/errors.js';
-import { CallDeadline, untilAborted } from '../../base/time/call-deadline.js';
-import { cleanUp } from '../../base/time/clean-up.js';
-import { timedOut, type WaitLimit } from '../../base/time/waiting.js';
-import type { NodeId } from '../../raft/index.js';
-import { RunningChange, settle } from './change.js';
-import { CopyCheck } from './copy-check.js';
-import type { ChangeHost } from './host.js';
-import { LeaderConnection } from './leader-connection.js';
-import { electable } from './majority.js';
-import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
+import { failureOf } from '../../api/write-outcome.ts';
+import { RaftError, type Settled } from '../../base/errors.ts';
+import { CallDeadline, untilAborted } from '../../base/time/call-deadline.ts';
+import { cleanUp } from '../../base/time/clean-up.ts';
+import { timedOut, type WaitLimit } from '../../base/time/waiting.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { RunningChange, settle } from './change.ts';
+import { CopyCheck } from './copy-check.ts';
+import type { ChangeHost } from './host.ts';
+import { LeaderConnection } from './leader-connection.ts';
+import { electable } from './majority.ts';
+import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.ts';
 
 /** The delay before settling again after a disk has failed to store the membership record. */
 const retryMs = 1_000;

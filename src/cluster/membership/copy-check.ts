@@ -7,13 +7,13 @@
  * therefore asks the remaining voters to check that their files can be read and written. A copy
  * that passes is called "sound".
  */
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { sleep } from '../../base/time/clock.js';
-import type { NodeId } from '../../raft/index.js';
-import { majorityOf } from '../../raft/quorum.js';
-import { isStorageFailure } from '../../replica/node/node-storage.js';
-import type { ChangeHost } from './host.js';
-import { isAwake } from './majority.js';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { majorityOf } from '../../raft/quorum.ts';
+import { isStorageFailure } from '../../replica/node/node-storage.ts';
+import type { ChangeHost } from './host.ts';
+import { isAwake } from './majority.ts';
 
 /** How often to check whether a node that has not responded is still running. */
 const pollIntervalMs = 25;

@@ -8,13 +8,13 @@
  * that the same coordinator runs in both.
  */
 
-import type { Clock } from '../../base/time/clock.js';
-import type { Selector } from '../../network/selector.js';
-import type { NodeId } from '../../raft/index.js';
-import type { NodeCall, NodeCallResult } from '../../replica/node/node-calls.js';
-import type { NodeState } from '../../status/status.js';
-import type { MemberList, ReportedMembership } from './member-list.js';
-import type { MembershipRecord } from './membership-record.js';
+import type { Clock } from '../../base/time/clock.ts';
+import type { Selector } from '../../network/selector.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { NodeCall, NodeCallResult } from '../../replica/node/node-calls.ts';
+import type { NodeState } from '../../status/status.ts';
+import type { MemberList, ReportedMembership } from './member-list.ts';
+import type { MembershipRecord } from './membership-record.ts';
 
 export interface HostedNode {
   readonly id: NodeId;

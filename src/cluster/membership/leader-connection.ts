@@ -14,13 +14,13 @@
  * proposal.
  */
 
-import { isRaftError } from '../../base/errors.js';
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { sleep } from '../../base/time/clock.js';
-import type { MemberChange, NodeId } from '../../raft/index.js';
-import type { ChangeResult, LeaderView } from '../../replica/membership/leader-changes.js';
-import type { CallLimit, ChangeHost } from './host.js';
-import { electable } from './majority.js';
+import { isRaftError } from '../../base/errors.ts';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { MemberChange, NodeId } from '../../raft/index.ts';
+import type { ChangeResult, LeaderView } from '../../replica/membership/leader-changes.ts';
+import type { CallLimit, ChangeHost } from './host.ts';
+import { electable } from './majority.ts';
 
 /** The backoff between polls. It starts short, because most steps take only a few ms. */
 const pauseMs = { min: 1, max: 25 } as const;

@@ -8,17 +8,17 @@
  * the gateway (the thread that serves other processes).
  */
 
-import { optionError } from '../../base/options/options.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import type { Selector } from '../../network/selector.js';
-import type { NodeId } from '../../raft/index.js';
-import { assertSpaceForNodes } from '../address-space.js';
-import type { Assembly } from '../assembly.js';
-import { connectivityOf } from '../faults/leader-wait.js';
-import { assertMemoryForNodes } from '../memory-limit.js';
-import type { ClusterObserver } from '../observer.js';
-import type { ChangeHost, HostStatus, MemberDirectories } from './host.js';
-import type { MemberList, ReportedMembership } from './member-list.js';
+import { optionError } from '../../base/options/options.ts';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import type { Selector } from '../../network/selector.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { assertSpaceForNodes } from '../address-space.ts';
+import type { Assembly } from '../assembly.ts';
+import { connectivityOf } from '../faults/leader-wait.ts';
+import { assertMemoryForNodes } from '../memory-limit.ts';
+import type { ClusterObserver } from '../observer.ts';
+import type { ChangeHost, HostStatus, MemberDirectories } from './host.ts';
+import type { MemberList, ReportedMembership } from './member-list.ts';
 
 export class LiveHost implements ChangeHost {
   readonly clock: Clock;

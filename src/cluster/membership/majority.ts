@@ -3,10 +3,10 @@
  * and which links are cut, and explains why not. Membership changes and faults use this to fail
  * immediately instead of waiting for a timeout.
  */
-import { isVoter, votersOf } from '../../raft/configuration.js';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import type { Connectivity, HostedNode } from './host.js';
+import { isVoter, votersOf } from '../../raft/configuration.ts';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import type { Connectivity, HostedNode } from './host.ts';
 
 /** Whether a node is running or starting, as opposed to down or paused. */
 export function isAwake({ state }: Pick<HostedNode, 'state'>): boolean {

@@ -10,8 +10,8 @@
  *
  * `ChangeHost` is the cluster being changed, and its `list` is the current membership.
  */
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { isRecord } from '../../base/options/fields.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { isRecord } from '../../base/options/fields.ts';
 import {
   checkOption,
   checkOptions,
@@ -20,14 +20,14 @@ import {
   optionError,
   text,
   unknownNode,
-} from '../../base/options/options.js';
-import { needsLeader, type Selector } from '../../network/selector.js';
-import type { NodeId } from '../../raft/index.js';
-import { rejectEmptyList } from '../faults/fault-scope.js';
-import { Coordinator } from './coordinator.js';
-import type { CopyCheck } from './copy-check.js';
-import type { ChangeHost, HostedNode } from './host.js';
-import { electable } from './majority.js';
+} from '../../base/options/options.ts';
+import { needsLeader, type Selector } from '../../network/selector.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { rejectEmptyList } from '../faults/fault-scope.ts';
+import { Coordinator } from './coordinator.ts';
+import type { CopyCheck } from './copy-check.ts';
+import type { ChangeHost, HostedNode } from './host.ts';
+import { electable } from './majority.ts';
 import {
   type AddNodeOptions,
   addNodeOptions,
@@ -36,8 +36,8 @@ import {
   newNodeName,
   type ReplaceNodeOptions,
   replaceNodeOptions,
-} from './options.js';
-import { emptyPlan, votersMax } from './plan.js';
+} from './options.ts';
+import { emptyPlan, votersMax } from './plan.ts';
 
 const nameTriesMax = 32;
 

@@ -8,11 +8,11 @@
  * `membershipRecord` returns the state in the form that is stored on disk.
  */
 
-import { describe, optionError } from '../../base/options/options.js';
-import { isRole } from '../../network/selector.js';
-import { isVoter } from '../../raft/configuration.js';
-import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
-import type { MembershipRecord } from './membership-record.js';
+import { describe, optionError } from '../../base/options/options.ts';
+import { isRole } from '../../network/selector.ts';
+import { isVoter } from '../../raft/configuration.ts';
+import type { Configuration, NodeId, RaftMembership } from '../../raft/index.ts';
+import type { MembershipRecord } from './membership-record.ts';
 
 /** A configuration, with the term of the leader that reported it. */
 export interface ReportedMembership extends RaftMembership {

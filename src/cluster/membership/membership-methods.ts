@@ -3,9 +3,9 @@
  * folder plan and carry out the changes.
  */
 
-import type { Selector } from '../../network/selector.js';
-import type { NodeId } from '../../raft/index.js';
-import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './options.js';
+import type { Selector } from '../../network/selector.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './options.ts';
 
 /** The methods that add, promote, remove and replace the nodes of a running cluster. */
 export interface MembershipMethods {

@@ -5,7 +5,7 @@
  * log is read, and whether an interrupted membership change still needs cleaning up. The logs
  * remain authoritative for who votes.
  */
-import type { Configuration, NodeId } from '../../raft/index.js';
+import type { Configuration, NodeId } from '../../raft/index.ts';
 
 export interface MembershipRecord {
   /** The initial members: the voters that the cluster was bootstrapped with. */

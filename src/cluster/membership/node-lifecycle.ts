@@ -11,9 +11,9 @@
  * exist. The next start can then clean up.
  */
 
-import type { NodeId } from '../../raft/index.js';
-import type { ChangeHost } from './host.js';
-import type { NewNode } from './plan.js';
+import type { NodeId } from '../../raft/index.ts';
+import type { ChangeHost } from './host.ts';
+import type { NewNode } from './plan.ts';
 
 /**
  * Creates a node without starting it. If this rejects, the node may exist anyway and need

@@ -9,9 +9,9 @@ import {
   type OptionTable,
   optional,
   text,
-} from '../../base/options/options.js';
-import { type WaitLimit, waitOptions } from '../../base/time/waiting.js';
-import { nodeIdLengthMax } from '../../storage/memory/layout.js';
+} from '../../base/options/options.ts';
+import { type WaitLimit, waitOptions } from '../../base/time/waiting.ts';
+import { nodeIdLengthMax } from '../../storage/memory/layout.ts';
 
 /** The timeout and abort signal of a membership change. */
 export interface ChangeLimit {

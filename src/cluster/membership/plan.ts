@@ -4,13 +4,13 @@
  * names and directories, the available memory, and that both the old and the new voters can form a
  * majority.
  */
-import { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { isMember } from '../../raft/configuration.js';
-import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
-import { slotsMax } from '../../state-machine/memory/published.js';
-import type { ChangeHost } from './host.js';
-import { electable, obstaclesOf } from './majority.js';
+import { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { isMember } from '../../raft/configuration.ts';
+import type { Configuration, MemberChange, NodeId } from '../../raft/index.ts';
+import { slotsMax } from '../../state-machine/memory/published.ts';
+import type { ChangeHost } from './host.ts';
+import { electable, obstaclesOf } from './majority.ts';
 
 export interface NewNode {
   readonly id: NodeId;

@@ -4,13 +4,13 @@
  * out by the code behind the matching method of `Cluster`. `OperatorFaults` keeps track of what
  * must be undone later.
  */
-import { assertNever } from '../../base/errors.js';
-import type { NodeId } from '../../raft/index.js';
-import type { FaultOrder } from '../../sharing/socket/operator-messages.js';
-import type { LeaderWaitParts } from '../faults/leader-wait.js';
-import type { Fault } from '../faults/network-faults.js';
-import { NodeFaults } from '../faults/node-faults.js';
-import { transferLeadership } from '../leadership-transfer.js';
+import { assertNever } from '../../base/errors.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { FaultOrder } from '../../sharing/socket/operator-messages.ts';
+import type { LeaderWaitParts } from '../faults/leader-wait.ts';
+import type { Fault } from '../faults/network-faults.ts';
+import { NodeFaults } from '../faults/node-faults.ts';
+import { transferLeadership } from '../leadership-transfer.ts';
 
 /** Any `FaultOrder` except `release`. To release a network fault, call its `release` method. */
 export type OperatorOrder = Exclude<FaultOrder, { readonly kind: 'release' }>;

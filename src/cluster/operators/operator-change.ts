@@ -7,18 +7,18 @@
  * not undone, if the operator disconnects.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { invalidValue } from '../../base/options/options.js';
-import { systemClock } from '../../base/time/clock.js';
+import { RaftError } from '../../base/errors.ts';
+import { invalidValue } from '../../base/options/options.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import type {
   ChangeOrder,
   ChangeOutcome,
   OperatorHandlers,
-} from '../../sharing/socket/operator-messages.js';
-import type { Assembly } from '../assembly.js';
-import type { ClusterMembers } from '../members.js';
-import type { MemberChanges } from '../membership/member-changes.js';
-import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/options.js';
+} from '../../sharing/socket/operator-messages.ts';
+import type { Assembly } from '../assembly.ts';
+import type { ClusterMembers } from '../members.ts';
+import type { MemberChanges } from '../membership/member-changes.ts';
+import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/options.ts';
 
 /**
  * How long a request may wait for a busy application thread before the delay is deducted from its

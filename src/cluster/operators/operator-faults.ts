@@ -6,18 +6,18 @@
  * socket. The faults are always tracked here, in the cluster's process, because an operator in
  * another process cannot undo them if it is killed, and does not see who else injects faults.
  */
-import { allSettled } from '../../base/runtime/promises.js';
-import type { NodeId } from '../../raft/index.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { NodeStatus } from '../../status/status.js';
-import type { LeaderWaitParts } from '../faults/leader-wait.js';
-import type { Fault } from '../faults/network-faults.js';
+import { allSettled } from '../../base/runtime/promises.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { NodeStatus } from '../../status/status.ts';
+import type { LeaderWaitParts } from '../faults/leader-wait.ts';
+import type { Fault } from '../faults/network-faults.ts';
 import {
   type AppliedOrder,
   applyFault,
   type OperatorOrder,
   type OrderOptions,
-} from './apply-fault.js';
+} from './apply-fault.ts';
 
 export class OperatorFaults {
   readonly #parts: LeaderWaitParts;

@@ -8,24 +8,24 @@
  * remembers the faults. When the operator leaves or stops polling, the session ends and its faults
  * are undone.
  */
-import type { MessageTo } from '../../actor/messages/message.js';
-import type { Delivered } from '../../actor/messages/messenger.js';
-import { RaftError } from '../../base/errors.js';
-import { systemClock, type Timer } from '../../base/time/clock.js';
+import type { MessageTo } from '../../actor/messages/message.ts';
+import type { Delivered } from '../../actor/messages/messenger.ts';
+import { RaftError } from '../../base/errors.ts';
+import { systemClock, type Timer } from '../../base/time/clock.ts';
 import type {
   FaultCondition,
   NumberedFault,
   OperatorHandlers,
-} from '../../sharing/socket/operator-messages.js';
-import type { Assembly } from '../assembly.js';
-import type { LeaderWaitParts } from '../faults/leader-wait.js';
-import type { Fault } from '../faults/network-faults.js';
-import type { MemberChanges } from '../membership/member-changes.js';
-import type { ClusterObserver } from '../observer.js';
-import { Waits } from '../waits.js';
-import { busyTooLong, carryOutChange } from './operator-change.js';
-import { OperatorFaults } from './operator-faults.js';
-import { UpdateBuffer } from './update-buffer.js';
+} from '../../sharing/socket/operator-messages.ts';
+import type { Assembly } from '../assembly.ts';
+import type { LeaderWaitParts } from '../faults/leader-wait.ts';
+import type { Fault } from '../faults/network-faults.ts';
+import type { MemberChanges } from '../membership/member-changes.ts';
+import type { ClusterObserver } from '../observer.ts';
+import { Waits } from '../waits.ts';
+import { busyTooLong, carryOutChange } from './operator-change.ts';
+import { OperatorFaults } from './operator-faults.ts';
+import { UpdateBuffer } from './update-buffer.ts';
 
 const sessionsMax = 32;
 /**

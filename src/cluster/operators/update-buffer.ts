@@ -5,11 +5,11 @@
  * The buffer is limited so that the response stays small: it keeps the latest events and the
  * earliest messages, and abbreviates the fields of each message.
  */
-import { isRaftError } from '../../base/errors.js';
-import type { ClusterUpdates } from '../../sharing/socket/operator-messages.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { SeenMessage } from '../../status/network-status.js';
-import type { Assembly } from '../assembly.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { ClusterUpdates } from '../../sharing/socket/operator-messages.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { SeenMessage } from '../../status/network-status.ts';
+import type { Assembly } from '../assembly.ts';
 
 const eventsMax = 16;
 const messagesMax = 200;

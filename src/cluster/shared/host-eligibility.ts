@@ -8,21 +8,21 @@
  * stopped.
  */
 import { dirname } from 'node:path';
-import { runTrial } from '../../actor/supervisor/trial-thread.js';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import { messageWithFlag } from '../../base/runtime/permission.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import { checkMachine, loadMachine, machineMethods } from '../../replica/node/machine-module.js';
-import type { SharedDirectory } from '../../sharing/peer/hosted.js';
-import type { Welcome } from '../../sharing/socket/notices.js';
-import { MachineHost } from '../../state-machine/machine-host.js';
-import { assertSyncAllowed } from '../../storage/directory/directory-lock.js';
-import { checkMachines, readIdentity } from '../../storage/directory/identity.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { probeMachines } from '../machine-inputs.js';
-import { inheritanceOf } from '../node-preloads.js';
-import type { ResolvedOptions } from '../options.js';
+import { runTrial } from '../../actor/supervisor/trial-thread.ts';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import { messageWithFlag } from '../../base/runtime/permission.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import { checkMachine, loadMachine, machineMethods } from '../../replica/node/machine-module.ts';
+import type { SharedDirectory } from '../../sharing/peer/hosted.ts';
+import type { Welcome } from '../../sharing/socket/notices.ts';
+import { MachineHost } from '../../state-machine/machine-host.ts';
+import { assertSyncAllowed } from '../../storage/directory/directory-lock.ts';
+import { checkMachines, readIdentity } from '../../storage/directory/identity.ts';
+import { readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { probeMachines } from '../machine-inputs.ts';
+import { inheritanceOf } from '../node-preloads.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 /**
  * Rejects with `RAFT_MACHINE_FAILED` or `RAFT_WRONG_MACHINE` if this process's state machines could

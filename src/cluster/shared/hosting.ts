@@ -6,18 +6,18 @@
  * find the host, the process that runs the nodes. If it becomes the host itself, it uses `Hosted`
  * to reach and restart its own nodes.
  */
-import { openGuest } from '../../actor/guest.js';
-import { MemberTable } from '../../base/memory/member-table.js';
-import { type FeedRecord, MemoryFeed } from '../../client/reads/memory-feed.js';
-import { FailureBoard } from '../../client/routing/failure-board.js';
-import type { Hosted, SharedDirectory } from '../../sharing/peer/hosted.js';
-import { SocketFolder, socketPlacesOf } from '../../sharing/socket/socket-folder.js';
-import { isLocked } from '../../storage/directory/directory-lock.js';
-import { readIdentity } from '../../storage/directory/identity.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import type { Cluster } from '../cluster.js';
-import type { Directories } from '../directories/layout.js';
-import { ensureWorkingDirectory } from './working-directory.js';
+import { openGuest } from '../../actor/guest.ts';
+import { MemberTable } from '../../base/memory/member-table.ts';
+import { type FeedRecord, MemoryFeed } from '../../client/reads/memory-feed.ts';
+import { FailureBoard } from '../../client/routing/failure-board.ts';
+import type { Hosted, SharedDirectory } from '../../sharing/peer/hosted.ts';
+import { SocketFolder, socketPlacesOf } from '../../sharing/socket/socket-folder.ts';
+import { isLocked } from '../../storage/directory/directory-lock.ts';
+import { readIdentity } from '../../storage/directory/identity.ts';
+import { readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import type { Cluster } from '../cluster.ts';
+import type { Directories } from '../directories/layout.ts';
+import { ensureWorkingDirectory } from './working-directory.ts';
 
 /**
  * Creates the `SharedDirectory` for a cluster. The sockets are located by the directories of the

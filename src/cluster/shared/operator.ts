@@ -8,30 +8,30 @@
  * cluster's options are reconstructed from the directory.
  */
 
-import type { CodecName } from '../../api/codec.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import type { EventSource } from '../../base/runtime/events.js';
-import type { WaitOptions } from '../../base/time/waiting.js';
-import type { EmbeddedClient } from '../../client/embedded-client.js';
-import type { ClientSetup } from '../../client/setup.js';
-import { scriptPath } from '../../replica/node/node-script.js';
-import type { Hosted } from '../../sharing/peer/hosted.js';
-import { Peer } from '../../sharing/peer/peer.js';
-import type { PeerOptions, PeerView } from '../../sharing/peer/peer-options.js';
-import type { HostRun } from '../../sharing/socket/presence.js';
-import type { SharedEvent } from '../../status/shared-event.js';
-import { actAsOwner } from '../../storage/directory/directory-owner.js';
-import { dataFormat, sharedFormat } from '../../storage/format.js';
-import { Cluster } from '../cluster.js';
-import type { Directories } from '../directories/layout.js';
-import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.js';
-import { resolveStored } from '../directories/stored-nodes.js';
-import type { ResolvedOptions } from '../options.js';
-import type { ClusterOptions } from '../public-options.js';
-import { thisProcess } from '../this-process.js';
-import { hostedOf, sharedDirectoryOf } from './hosting.js';
-import { SharedClient } from './shared-client.js';
+import type { CodecName } from '../../api/codec.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { EventSource } from '../../base/runtime/events.ts';
+import type { WaitOptions } from '../../base/time/waiting.ts';
+import type { EmbeddedClient } from '../../client/embedded-client.ts';
+import type { ClientSetup } from '../../client/setup.ts';
+import { scriptPath } from '../../replica/node/node-script.ts';
+import type { Hosted } from '../../sharing/peer/hosted.ts';
+import { Peer } from '../../sharing/peer/peer.ts';
+import type { PeerOptions, PeerView } from '../../sharing/peer/peer-options.ts';
+import type { HostRun } from '../../sharing/socket/presence.ts';
+import type { SharedEvent } from '../../status/shared-event.ts';
+import { actAsOwner } from '../../storage/directory/directory-owner.ts';
+import { dataFormat, sharedFormat } from '../../storage/format.ts';
+import { Cluster } from '../cluster.ts';
+import type { Directories } from '../directories/layout.ts';
+import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.ts';
+import { resolveStored } from '../directories/stored-nodes.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { ClusterOptions } from '../public-options.ts';
+import { thisProcess } from '../this-process.ts';
+import { hostedOf, sharedDirectoryOf } from './hosting.ts';
+import { SharedClient } from './shared-client.ts';
 
 export interface OperatorOptions {
   /** The timeout of each call. Default 5,000. */

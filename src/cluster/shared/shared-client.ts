@@ -9,37 +9,37 @@
  */
 
 import { resolve } from 'node:path';
-import type { Value } from '../../api/store.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { checkOption, checkOptions, text } from '../../base/options/options.js';
-import type { EventSource } from '../../base/runtime/events.js';
-import { holdThread } from '../../base/runtime/keep-alive.js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { type WaitOptions, waitOptions } from '../../base/time/waiting.js';
-import type { Client } from '../../client/client.js';
-import { EmbeddedClient } from '../../client/embedded-client.js';
-import type { ClientSetup } from '../../client/setup.js';
-import type { NodeId } from '../../raft/index.js';
-import type { PeerView } from '../../sharing/peer/peer-options.js';
+import type { Value } from '../../api/store.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { checkOption, checkOptions, text } from '../../base/options/options.ts';
+import type { EventSource } from '../../base/runtime/events.ts';
+import { holdThread } from '../../base/runtime/keep-alive.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { type WaitOptions, waitOptions } from '../../base/time/waiting.ts';
+import type { Client } from '../../client/client.ts';
+import { EmbeddedClient } from '../../client/embedded-client.ts';
+import type { ClientSetup } from '../../client/setup.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { PeerView } from '../../sharing/peer/peer-options.ts';
 import {
   type ChangeOrder,
   changeMembers,
   type MembersView,
-} from '../../sharing/socket/operator-messages.js';
-import { prometheusText } from '../../status/prometheus.js';
-import type { SharedEvent } from '../../status/shared-event.js';
-import type { ClusterMetrics, ClusterStatus } from '../../status/status.js';
-import { clusterStatusOf } from '../../status/status-builder.js';
+} from '../../sharing/socket/operator-messages.ts';
+import { prometheusText } from '../../status/prometheus.ts';
+import type { SharedEvent } from '../../status/shared-event.ts';
+import type { ClusterMetrics, ClusterStatus } from '../../status/status.ts';
+import { clusterStatusOf } from '../../status/status-builder.ts';
 import {
   type BackupOptions,
   type BackupParts,
   type ExportedSnapshot,
   exportSnapshot,
-} from '../backups/backup.js';
-import { GatewayExports } from '../backups/gateway-export.js';
-import type { EmbeddedStore } from '../embedded-store.js';
-import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.js';
-import { socketClock } from './socket-clock.js';
+} from '../backups/backup.ts';
+import { GatewayExports } from '../backups/gateway-export.ts';
+import type { EmbeddedStore } from '../embedded-store.ts';
+import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.ts';
+import { socketClock } from './socket-clock.ts';
 
 /**
  * The result of `status()` on a store that several processes share: the state of its nodes, and the

@@ -9,22 +9,22 @@
  * host's, and the client that the application gets (`shared-client.ts`).
  */
 import { resolve } from 'node:path';
-import { optionError } from '../../base/options/options.js';
-import type { Hosted } from '../../sharing/peer/hosted.js';
-import { Peer } from '../../sharing/peer/peer.js';
-import { Cluster } from '../cluster.js';
-import { checkNewStore } from '../directories/new-store.js';
-import { resolveStored } from '../directories/stored-nodes.js';
-import { settingsOf } from '../gateway-thread.js';
-import { openWith } from '../opening.js';
-import type { ResolvedOptions } from '../options.js';
-import { sharedWithoutDirectory } from '../other-processes.js';
-import type { ClusterOptions } from '../public-options.js';
-import { thisProcess } from '../this-process.js';
-import { checkHostEligibility, machineVersionsOf } from './host-eligibility.js';
-import { hostedOf, sharedDirectoryOf } from './hosting.js';
-import { SharedClient, type SharedStore } from './shared-client.js';
-import { ensureWorkingDirectory } from './working-directory.js';
+import { optionError } from '../../base/options/options.ts';
+import type { Hosted } from '../../sharing/peer/hosted.ts';
+import { Peer } from '../../sharing/peer/peer.ts';
+import { Cluster } from '../cluster.ts';
+import { checkNewStore } from '../directories/new-store.ts';
+import { resolveStored } from '../directories/stored-nodes.ts';
+import { settingsOf } from '../gateway-thread.ts';
+import { openWith } from '../opening.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { sharedWithoutDirectory } from '../other-processes.ts';
+import type { ClusterOptions } from '../public-options.ts';
+import { thisProcess } from '../this-process.ts';
+import { checkHostEligibility, machineVersionsOf } from './host-eligibility.ts';
+import { hostedOf, sharedDirectoryOf } from './hosting.ts';
+import { SharedClient, type SharedStore } from './shared-client.ts';
+import { ensureWorkingDirectory } from './working-directory.ts';
 
 /** Joins the shared store in `dataDir`, or opens it as the host if no process is running it. */
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {

@@ -8,7 +8,7 @@ import {
   type Clock,
   systemClock,
   timeoutClock,
-} from '../../base/time/clock.js';
+} from '../../base/time/clock.ts';
 
 /**
  * If reading the input took longer than this, more may have arrived in the meantime, so it is read

@@ -7,8 +7,8 @@ import { chmodSync, mkdtempSync, realpathSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
-import { atExit } from '../../base/runtime/exit.js';
-import { codeOf } from '../../base/system/system.js';
+import { atExit } from '../../base/runtime/exit.ts';
+import { codeOf } from '../../base/system/system.ts';
 
 /**
  * If the working directory was deleted, changes to an empty, read-only temporary directory and

@@ -14,17 +14,17 @@
  * been applied despite an error, so it takes its outcome from its `WriteAttempts` instead.
  */
 
-import { type CheckedCall, remainderOf } from '../../api/call-options.js';
-import type { LeaseId } from '../../api/store.js';
-import { stopped } from '../../api/store-errors.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { type Clock, sleep } from '../../base/time/clock.js';
-import type { EtcdEnvironment } from '../environment.js';
-import { KeySpace } from '../key-space.js';
-import { Renewals } from '../leases/renewals.js';
-import type { EtcdLimits } from '../limits.js';
-import { NewestRevision } from '../newest-revision.js';
-import type { ResolvedEtcdOptions } from '../options.js';
+import { type CheckedCall, remainderOf } from '../../api/call-options.ts';
+import type { LeaseId } from '../../api/store.ts';
+import { stopped } from '../../api/store-errors.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import type { EtcdEnvironment } from '../environment.ts';
+import { KeySpace } from '../key-space.ts';
+import { Renewals } from '../leases/renewals.ts';
+import type { EtcdLimits } from '../limits.ts';
+import { NewestRevision } from '../newest-revision.ts';
+import type { ResolvedEtcdOptions } from '../options.ts';
 import {
   keyMethods,
   type MethodName,
@@ -32,15 +32,15 @@ import {
   type Received,
   type RequestOf,
   type ResponseOf,
-} from '../protobuf/messages.js';
-import { type KnownAtSend, RestoreCheck, versionIn } from '../restore-check.js';
-import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
-import { noStalls } from '../watches/watch-stream.js';
-import type { WriteAttempts } from '../writes/attempts.js';
-import { EtcdClock } from './etcd-clock.js';
-import { EtcdMember } from './member.js';
-import { Members } from './members.js';
-import { RequestLimiter } from './request-limiter.js';
+} from '../protobuf/messages.ts';
+import { type KnownAtSend, RestoreCheck, versionIn } from '../restore-check.ts';
+import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.ts';
+import { noStalls } from '../watches/watch-stream.ts';
+import type { WriteAttempts } from '../writes/attempts.ts';
+import { EtcdClock } from './etcd-clock.ts';
+import { EtcdMember } from './member.ts';
+import { Members } from './members.ts';
+import { RequestLimiter } from './request-limiter.ts';
 
 /**
  * The timeout of the first attempt of a retryable request, after which a member is chosen again. It

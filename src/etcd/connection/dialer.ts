@@ -3,13 +3,13 @@
  * TLS, HTTP proxies, keepalive and reconnection.
  */
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
-import { optionError } from '../../base/options/options.js';
-import type { Certificates } from '../options.js';
-import { type ChannelSource, type GrpcChannel, LocalChannel } from '../transport/channel.js';
-import type { Target } from '../transport/protocol.js';
-import { SwitchingChannel } from '../transport/switching-channel.js';
-import type { GrpcPackage } from './grpc.js';
-import { readHttpDate } from './http-date.js';
+import { optionError } from '../../base/options/options.ts';
+import type { Certificates } from '../options.ts';
+import { type ChannelSource, type GrpcChannel, LocalChannel } from '../transport/channel.ts';
+import type { Target } from '../transport/protocol.ts';
+import { SwitchingChannel } from '../transport/switching-channel.ts';
+import type { GrpcPackage } from './grpc.ts';
+import { readHttpDate } from './http-date.ts';
 
 const channelOptions = {
   // The backoff between connection attempts. The default grows to two minutes.

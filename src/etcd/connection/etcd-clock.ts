@@ -11,7 +11,7 @@
  *     etcd's clock    ──── 12:00:07 ───────────── 12:00:08 ────
  *     readings              ▲ "07": at least 07.000   ▲ "08": at least 08.000
  */
-import type { Clock, Timer } from '../../base/time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
 
 /** A larger difference between this machine's clock and etcd's means that one of them is wrong. */
 export const skewMsMax = 1_000;

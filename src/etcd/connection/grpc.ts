@@ -3,9 +3,9 @@
  * applications must be able to run and be bundled without it.
  */
 import type * as Grpc from '@grpc/grpc-js';
-import { packError, RaftError } from '../../base/errors.js';
-import { builtFile } from '../../built-file.js';
-import { chooseThread, needsThread } from '../transport/switching-channel.js';
+import { packError, RaftError } from '../../base/errors.ts';
+import { builtFile } from '../../built-file.ts';
+import { chooseThread, needsThread } from '../transport/switching-channel.ts';
 
 export type GrpcPackage = typeof Grpc;
 

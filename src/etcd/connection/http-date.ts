@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Target } from '../transport/protocol.js';
+import type { Target } from '../transport/protocol.ts';
 
 /** etcd's response has about 50 characters. */
 const bodyLengthMax = 4_096;

@@ -6,9 +6,9 @@
  * requests to the others.
  */
 import type { Metadata } from '@grpc/grpc-js';
-import { etcdErrorIn } from '../failure.js';
-import type { ResolvedEtcdOptions } from '../options.js';
-import type { RequestOf, ResponseOf } from '../protobuf/messages.js';
+import { etcdErrorIn } from '../failure.ts';
+import type { ResolvedEtcdOptions } from '../options.ts';
+import type { RequestOf, ResponseOf } from '../protobuf/messages.ts';
 
 type Authenticate = (
   user: RequestOf<'authenticate'>,

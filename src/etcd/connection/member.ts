@@ -8,13 +8,13 @@
  */
 
 import type { Metadata } from '@grpc/grpc-js';
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import type { Clock } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { EtcdEnvironment } from '../environment.js';
-import { type ClassifiedFailure, classifyFailure, etcdErrorIn } from '../failure.js';
-import type { ResolvedEtcdOptions } from '../options.js';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { EtcdEnvironment } from '../environment.ts';
+import { type ClassifiedFailure, classifyFailure, etcdErrorIn } from '../failure.ts';
+import type { ResolvedEtcdOptions } from '../options.ts';
 import {
   keyMethods,
   type MethodName,
@@ -23,12 +23,12 @@ import {
   type Received,
   type RequestOf,
   type ResponseOf,
-} from '../protobuf/messages.js';
-import { decode, encode } from '../protobuf/wire.js';
-import { isLongPage } from '../reads/page-size-limit.js';
-import type { CallCallback, ChannelSource, GrpcChannel, GrpcStream } from '../transport/channel.js';
-import { WatchPool } from '../watches/watch-pool.js';
-import { Login } from './login.js';
+} from '../protobuf/messages.ts';
+import { decode, encode } from '../protobuf/wire.ts';
+import { isLongPage } from '../reads/page-size-limit.ts';
+import type { CallCallback, ChannelSource, GrpcChannel, GrpcStream } from '../transport/channel.ts';
+import { WatchPool } from '../watches/watch-pool.ts';
+import { Login } from './login.ts';
 
 export interface MemberCall {
   readonly timeoutMs: number;

@@ -10,12 +10,12 @@
  * linearizable read is chosen.
  */
 
-import { type ErrorCode, RaftError } from '../../base/errors.js';
-import { unknownNode } from '../../base/options/options.js';
-import { type Clock, sleep } from '../../base/time/clock.js';
-import { needsMajority } from '../failure.js';
-import type { ResponseOf } from '../protobuf/messages.js';
-import type { EtcdMember } from './member.js';
+import { type ErrorCode, RaftError } from '../../base/errors.ts';
+import { unknownNode } from '../../base/options/options.ts';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import { needsMajority } from '../failure.ts';
+import type { ResponseOf } from '../protobuf/messages.ts';
+import type { EtcdMember } from './member.ts';
 
 /** How long a member has to respond to a status request. */
 const probeTimeoutMs = 1_000;

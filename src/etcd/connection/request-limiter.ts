@@ -6,10 +6,10 @@
  * more than a second to process a burst, every request in the burst would time out. The retries
  * would do the same again and again, and lease renewals would time out with them.
  */
-import { Link, LinkedList } from '../../base/memory/linked-list.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import { lateMsOf, WaitingLine } from './waiting-line.js';
+import { Link, LinkedList } from '../../base/memory/linked-list.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import { lateMsOf, WaitingLine } from './waiting-line.ts';
 
 /**
  * A request loses its slot after this long, because it may be stuck at a member that other requests

@@ -3,11 +3,11 @@
  * builds the puts and deletes, `sumOf` computes an increment in the client, and the remaining
  * functions build comparisons. `Writer` and `Conditions` assemble them into a request.
  */
-import type { StoreOperation } from '../../api/operation.js';
-import type { LeaseId } from '../../api/store.js';
-import { exactSumOf, numberLike } from '../../protocol/number.js';
-import type { EtcdSpan, KeySpace } from '../key-space.js';
-import type { Outgoing } from '../protobuf/messages.js';
+import type { StoreOperation } from '../../api/operation.ts';
+import type { LeaseId } from '../../api/store.ts';
+import { exactSumOf, numberLike } from '../../protocol/number.ts';
+import type { EtcdSpan, KeySpace } from '../key-space.ts';
+import type { Outgoing } from '../protobuf/messages.ts';
 
 /**
  * By default, etcd accepts at most this many comparisons, and this many writes, in one transaction.

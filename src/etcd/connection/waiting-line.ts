@@ -3,8 +3,8 @@
  * under sustained overload. FIFO order would then start every call just before its deadline, all of
  * them would fail, and the backlog could outlast its cause.
  */
-import { type Link, LinkedList } from '../../base/memory/linked-list.js';
-import type { Clock } from '../../base/time/clock.js';
+import { type Link, LinkedList } from '../../base/memory/linked-list.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 /** The time that a call should have left when it starts, unless its whole timeout is short. */
 const neededMs = 1_000;

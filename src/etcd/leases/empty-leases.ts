@@ -35,11 +35,11 @@
  * the whole prefix in one request, and again for each lease.
  */
 
-import type { LeaseId } from '../../api/store.js';
-import type { Timer } from '../../base/time/clock.js';
-import { type Connection, cleanUpCall } from '../connection/connection.js';
-import type { KeySpace } from '../key-space.js';
-import { keysOnlyPages, type RangeReader } from '../locks/lock-keys.js';
+import type { LeaseId } from '../../api/store.ts';
+import type { Timer } from '../../base/time/clock.ts';
+import { type Connection, cleanUpCall } from '../connection/connection.ts';
+import type { KeySpace } from '../key-space.ts';
+import { keysOnlyPages, type RangeReader } from '../locks/lock-keys.ts';
 
 /** The pause after a scan is this multiple of its duration, which limits the load on etcd. */
 const pauseFactor = 100;

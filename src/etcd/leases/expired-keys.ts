@@ -16,15 +16,15 @@
  * Keys are deleted one by one, on the condition that they still have the lease. Revoking the lease
  * would be cheaper, but only its owner may do that (`ttl-pool.ts`).
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import type { LeaseId } from '../../api/store.js';
-import { RaftError } from '../../base/errors.js';
-import { sleep } from '../../base/time/clock.js';
-import type { Connection } from '../connection/connection.js';
-import { skewMsMax } from '../connection/etcd-clock.js';
-import { leaseIs, leaseIsNot, testOf } from '../connection/transaction-parts.js';
-import type { KeyValue } from '../locks/lock-keys.js';
-import { windowOf } from './expiry-window.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { LeaseId } from '../../api/store.ts';
+import { RaftError } from '../../base/errors.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { Connection } from '../connection/connection.ts';
+import { skewMsMax } from '../connection/etcd-clock.ts';
+import { leaseIs, leaseIsNot, testOf } from '../connection/transaction-parts.ts';
+import type { KeyValue } from '../locks/lock-keys.ts';
+import { windowOf } from './expiry-window.ts';
 
 /**
  * Why a call wants due keys deleted, which decides what it does if they have to stay:

@@ -22,7 +22,7 @@
  * etcd builds its own ids from 15 bits of the member id and 40 bits of the member's start time.
  * Those 40 bits don't begin with 01 from April 2022 to 2048, so the ids can't be confused.
  */
-import type { LeaseId } from '../../api/store.js';
+import type { LeaseId } from '../../api/store.ts';
 
 /** A period of wall clock time, in milliseconds since 1970. */
 export interface ExpiryWindow {

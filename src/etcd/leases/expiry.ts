@@ -11,23 +11,23 @@
  * This machine's clock may be wrong, so it never suffices for a deletion. `expired-keys.ts` has the
  * evidence that does, and what a call does without it.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { RaftError } from '../../base/errors.js';
-import { sleep } from '../../base/time/clock.js';
-import type { Connection } from '../connection/connection.js';
-import { leaseBelow, notModifiedAfter, testOf } from '../connection/transaction-parts.js';
-import { etcdErrorIn } from '../failure.js';
-import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { RaftError } from '../../base/errors.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { Connection } from '../connection/connection.ts';
+import { leaseBelow, notModifiedAfter, testOf } from '../connection/transaction-parts.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { type EtcdSpan, nameOf, spanFrom } from '../key-space.ts';
 import {
   type KeyValue,
   keysOnlyPages,
   type RangeReader,
   retryOnCompaction,
-} from '../locks/lock-keys.js';
-import type { Outgoing } from '../protobuf/messages.js';
-import { readPageThatFits } from '../reads/page-size-limit.js';
-import { ExpiredKeys, endOf, type Purpose } from './expired-keys.js';
-import { firstDueId, windowOf } from './expiry-window.js';
+} from '../locks/lock-keys.ts';
+import type { Outgoing } from '../protobuf/messages.ts';
+import { readPageThatFits } from '../reads/page-size-limit.ts';
+import { ExpiredKeys, endOf, type Purpose } from './expired-keys.ts';
+import { firstDueId, windowOf } from './expiry-window.ts';
 
 /** Consecutive keys that were read at one revision, in either order. */
 export interface ReadKeys {

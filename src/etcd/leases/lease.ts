@@ -5,14 +5,14 @@
  * automatically until it is closed, and aborts its `signal` when it is closed or lost.
  */
 
-import type { CheckedCall } from '../../api/call-options.js';
-import type { Lease, LeaseId } from '../../api/store.js';
-import { leaseEnded } from '../../api/store-errors.js';
-import { unscoped } from '../../base/runtime/scope.js';
-import type { Connection } from '../connection/connection.js';
-import { etcdErrorIn } from '../failure.js';
-import { withAttempts } from '../writes/attempts.js';
-import type { Renewable } from './renewals.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { Lease, LeaseId } from '../../api/store.ts';
+import { leaseEnded } from '../../api/store-errors.ts';
+import { unscoped } from '../../base/runtime/scope.ts';
+import type { Connection } from '../connection/connection.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { withAttempts } from '../writes/attempts.ts';
+import type { Renewable } from './renewals.ts';
 
 /** The timeout for a revoke, chosen to outlast a leader election. */
 export const revokeTimeoutMs = 5_000;

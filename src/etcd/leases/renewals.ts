@@ -8,12 +8,12 @@
  * detect this quickly, leases that have outlived a leader are renewed every second.
  */
 
-import type { CheckedCall } from '../../api/call-options.js';
-import type { LeaseId } from '../../api/store.js';
-import { isRaftError } from '../../base/errors.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import type { EtcdEnvironment } from '../environment.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { LeaseId } from '../../api/store.ts';
+import { isRaftError } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import type { EtcdEnvironment } from '../environment.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
 
 /** A lease is renewed at the latest when this fraction of its TTL has passed. */
 const renewalShare = 1 / 3;

@@ -13,15 +13,15 @@
  * Other stores delete a key once etcd's clock has passed its window. If this machine's clock is
  * behind etcd's, that would be too early, so the lease gets an id without a window.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import type { Connection } from '../connection/connection.js';
-import { skewMsMax } from '../connection/etcd-clock.js';
-import { etcdErrorIn } from '../failure.js';
-import type { KeySpace } from '../key-space.js';
-import { leaseIdOf, serials, widthFor, widthsMs, windowAround } from './expiry-window.js';
-import { backgroundCall, grantLease } from './lease.js';
-import { TtlLease, TtlPool } from './ttl-pool.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import type { Connection } from '../connection/connection.ts';
+import { skewMsMax } from '../connection/etcd-clock.ts';
+import { etcdErrorIn } from '../failure.ts';
+import type { KeySpace } from '../key-space.ts';
+import { leaseIdOf, serials, widthFor, widthsMs, windowAround } from './expiry-window.ts';
+import { backgroundCall, grantLease } from './lease.ts';
+import { TtlLease, TtlPool } from './ttl-pool.ts';
 
 /**
  * A store that has granted no lease for this long uses the narrowest window, because it probably

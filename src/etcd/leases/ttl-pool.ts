@@ -29,16 +29,16 @@
  * a long TTL.
  */
 
-import type { LeaseId } from '../../api/store.js';
-import type { Timer } from '../../base/time/clock.js';
-import type { Connection } from '../connection/connection.js';
-import { etcdErrorIn } from '../failure.js';
-import type { KeySpace } from '../key-space.js';
-import type { EtcdLimits } from '../limits.js';
-import { WriteAttempts } from '../writes/attempts.js';
-import { EmptyLeases, listingOf } from './empty-leases.js';
-import { type ExpiryWindow, widthFor, widthsMs } from './expiry-window.js';
-import { type Grant, revokeTimeoutMs } from './lease.js';
+import type { LeaseId } from '../../api/store.ts';
+import type { Timer } from '../../base/time/clock.ts';
+import type { Connection } from '../connection/connection.ts';
+import { etcdErrorIn } from '../failure.ts';
+import type { KeySpace } from '../key-space.ts';
+import type { EtcdLimits } from '../limits.ts';
+import { WriteAttempts } from '../writes/attempts.ts';
+import { EmptyLeases, listingOf } from './empty-leases.ts';
+import { type ExpiryWindow, widthFor, widthsMs } from './expiry-window.ts';
+import { type Grant, revokeTimeoutMs } from './lease.ts';
 
 /**
  * The fraction of its TTL during which a lease accepts new keys. It is small because a new leader

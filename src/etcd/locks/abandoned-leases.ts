@@ -3,9 +3,9 @@
  * Such a lease still has its key in the lock's wait queue, and a new etcd leader gives it its full
  * TTL again. The lock would be blocked for that long after the outage.
  */
-import type { Lease } from '../../api/store.js';
-import { isRaftError } from '../../base/errors.js';
-import type { Clock } from '../../base/time/clock.js';
+import type { Lease } from '../../api/store.ts';
+import { isRaftError } from '../../base/errors.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 /** The pause between rounds, during which a process that has nothing else to do exits. */
 const pauseMs = 100;

@@ -5,9 +5,9 @@
  * create revision, and releasing the lock revokes the lease. The key is kept out of the public
  * object; writes that are guarded by the lock look it up with `keyOfLock`.
  */
-import type { Lease, Lock } from '../../api/store.js';
-import { optionError } from '../../base/options/options.js';
-import type { LockKey } from './wait-queue.js';
+import type { Lease, Lock } from '../../api/store.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { LockKey } from './wait-queue.ts';
 
 const keys = new WeakMap<Lock, LockKey>();
 

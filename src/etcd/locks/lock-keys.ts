@@ -11,12 +11,12 @@
  * range is then read again, sorted by value, up to the first non-empty value.
  */
 
-import { bufferOf } from '../../protocol/bytes.js';
-import { etcdErrorIn } from '../failure.js';
-import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
-import type { EtcdLimits } from '../limits.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
-import { readPageThatFits } from '../reads/page-size-limit.js';
+import { bufferOf } from '../../protocol/bytes.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { type EtcdSpan, nameOf, spanFrom } from '../key-space.ts';
+import type { EtcdLimits } from '../limits.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
+import { readPageThatFits } from '../reads/page-size-limit.ts';
 
 export type KeyValue = Received<'KeyValue'>;
 export type RangeReader = (request: Outgoing<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;

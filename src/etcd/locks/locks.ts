@@ -7,27 +7,27 @@
  * freed when its lease expires. `wait-queue.ts` implements the wait queue.
  */
 
-import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
-import { keyBytes, keyText } from '../../api/key-range.js';
-import type { Lease, Lock, LockInfo } from '../../api/store.js';
-import { leaseEnded, lockTimedOut } from '../../api/store-errors.js';
-import { failureOf } from '../../api/write-outcome.js';
-import type { RaftError } from '../../base/errors.js';
-import { checkOption, text } from '../../base/options/options.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { sleep } from '../../base/time/clock.js';
-import { Semaphore } from '../../base/time/semaphore.js';
-import type { Connection } from '../connection/connection.js';
-import { createdAt } from '../connection/transaction-parts.js';
-import { etcdErrorIn } from '../failure.js';
-import type { KeySpace } from '../key-space.js';
-import { withAttempts } from '../writes/attempts.js';
-import { isIdempotencyStem } from '../writes/idempotency-key-use.js';
-import type { Writer } from '../writes/writer.js';
-import { AbandonedLeases } from './abandoned-leases.js';
-import { HeldLock } from './held-lock.js';
-import { lockKeysIn, partsOf, type RangeReader, retryOnCompaction } from './lock-keys.js';
-import { type LockKey, LockQueue, untilGone, type WaitingCall } from './wait-queue.js';
+import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.ts';
+import { keyBytes, keyText } from '../../api/key-range.ts';
+import type { Lease, Lock, LockInfo } from '../../api/store.ts';
+import { leaseEnded, lockTimedOut } from '../../api/store-errors.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import type { RaftError } from '../../base/errors.ts';
+import { checkOption, text } from '../../base/options/options.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { Semaphore } from '../../base/time/semaphore.ts';
+import type { Connection } from '../connection/connection.ts';
+import { createdAt } from '../connection/transaction-parts.ts';
+import { etcdErrorIn } from '../failure.ts';
+import type { KeySpace } from '../key-space.ts';
+import { withAttempts } from '../writes/attempts.ts';
+import { isIdempotencyStem } from '../writes/idempotency-key-use.ts';
+import type { Writer } from '../writes/writer.ts';
+import { AbandonedLeases } from './abandoned-leases.ts';
+import { HeldLock } from './held-lock.ts';
+import { lockKeysIn, partsOf, type RangeReader, retryOnCompaction } from './lock-keys.ts';
+import { type LockKey, LockQueue, untilGone, type WaitingCall } from './wait-queue.ts';
 
 /** The parts of the store that the locks use. */
 export interface LockParts {

@@ -15,25 +15,25 @@
  * key, and the remainder is read again.
  */
 
-import type { CheckedCall } from '../../api/call-options.js';
-import type { StoreOperation } from '../../api/operation.js';
-import { failureOf } from '../../api/write-outcome.js';
-import type { Connection } from '../connection/connection.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { StoreOperation } from '../../api/operation.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import type { Connection } from '../connection/connection.ts';
 import {
   type EtcdOperation,
   type EtcdTransaction,
   notCreatedAfter,
   noValueIsEmpty,
-} from '../connection/transaction-parts.js';
-import { etcdErrorIn } from '../failure.js';
-import { type EtcdSpan, spanFrom } from '../key-space.js';
-import { Expiry } from '../leases/expiry.js';
-import type { EtcdLimits } from '../limits.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
-import { WriteAttempts, withAttempts } from '../writes/attempts.js';
-import type { WriteResponse } from '../writes/idempotency-keys.js';
-import type { Writer, Written } from '../writes/writer.js';
-import { keyPages, type RangeReader, retryOnCompaction } from './lock-keys.js';
+} from '../connection/transaction-parts.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { type EtcdSpan, spanFrom } from '../key-space.ts';
+import { Expiry } from '../leases/expiry.ts';
+import type { EtcdLimits } from '../limits.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
+import { WriteAttempts, withAttempts } from '../writes/attempts.ts';
+import type { WriteResponse } from '../writes/idempotency-keys.ts';
+import type { Writer, Written } from '../writes/writer.ts';
+import { keyPages, type RangeReader, retryOnCompaction } from './lock-keys.ts';
 
 /** The visible parts of a range, in key order (`protocol/reserved-keys.ts`). */
 type Spans = readonly EtcdSpan[];

@@ -11,16 +11,16 @@
  * a new key can never join the queue ahead of an existing one.
  */
 
-import type { CheckedCall } from '../../api/call-options.js';
-import type { Change } from '../../api/store.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { untilAborted } from '../../base/time/call-deadline.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { Connection } from '../connection/connection.js';
-import type { EtcdSpan } from '../key-space.js';
-import type { EtcdTimeline } from '../newest-revision.js';
-import type { Received } from '../protobuf/messages.js';
-import { Watch } from '../watches/watch.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { Change } from '../../api/store.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { untilAborted } from '../../base/time/call-deadline.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { Connection } from '../connection/connection.ts';
+import type { EtcdSpan } from '../key-space.ts';
+import type { EtcdTimeline } from '../newest-revision.ts';
+import type { Received } from '../protobuf/messages.ts';
+import { Watch } from '../watches/watch.ts';
 import {
   isLockKey,
   type KeyValue,
@@ -30,7 +30,7 @@ import {
   partsOf,
   type RangeReader,
   retryOnCompaction,
-} from './lock-keys.js';
+} from './lock-keys.ts';
 
 /** The key of a lock's holder or of a waiter. */
 export type LockKey = Pick<KeyValue, 'key' | 'createRevision'>;

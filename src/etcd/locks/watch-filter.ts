@@ -9,12 +9,12 @@
  * every event, but that would double the traffic.
  */
 
-import { Semaphore } from '../../base/time/semaphore.js';
-import { etcdErrorIn } from '../failure.js';
-import { nameOf, spanFrom } from '../key-space.js';
-import type { EtcdLimits } from '../limits.js';
-import type { Received } from '../protobuf/messages.js';
-import { isLockKey, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
+import { Semaphore } from '../../base/time/semaphore.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { nameOf, spanFrom } from '../key-space.ts';
+import type { EtcdLimits } from '../limits.ts';
+import type { Received } from '../protobuf/messages.ts';
+import { isLockKey, lockKeysIn, partsOf, type RangeReader } from './lock-keys.ts';
 
 type Event = Received<'Event'>;
 

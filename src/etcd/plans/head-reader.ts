@@ -7,10 +7,10 @@
  * of a window), and reads only up to that key for as long as that returns enough keys.
  */
 
-import { anyKey, keyBytes, keyText, spanOf } from '../../api/key-range.js';
-import type { Page, PageQuery } from '../../api/operation.js';
-import { oneEntry } from '../../api/pages.js';
-import type { EtcdLimits } from '../limits.js';
+import { anyKey, keyBytes, keyText, spanOf } from '../../api/key-range.ts';
+import type { Page, PageQuery } from '../../api/operation.ts';
+import { oneEntry } from '../../api/pages.ts';
+import type { EtcdLimits } from '../limits.ts';
 
 interface Window {
   readonly end: Uint8Array;

@@ -9,22 +9,22 @@
  *                 └─────────────────────────────────────┘
  */
 
-import { remainderOf, type WriteCall } from '../../api/call-options.js';
-import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../../api/key-range.js';
-import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/operation.js';
-import { oneEntry } from '../../api/pages.js';
-import type { StoreEntry } from '../../api/store.js';
-import { Contender } from '../../api/transactions/contention.js';
-import { rangeGuards } from '../../api/visible-ranges.js';
-import { bytesOfWrite } from '../../api/write-limits.js';
-import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
-import { movedValue } from '../../api/writes/move.js';
-import { checkOf, type Outcome, setOf } from '../../api/writes/write.js';
-import { optionError } from '../../base/options/options.js';
-import { moveBytesMax } from '../../protocol/prefix.js';
-import { partWith, visiblePartsOf } from '../../protocol/reserved-keys.js';
-import type { HeadReader } from './head-reader.js';
-import { type PlanEngine, readLatest } from './plan-engine.js';
+import { remainderOf, type WriteCall } from '../../api/call-options.ts';
+import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../../api/key-range.ts';
+import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/operation.ts';
+import { oneEntry } from '../../api/pages.ts';
+import type { StoreEntry } from '../../api/store.ts';
+import { Contender } from '../../api/transactions/contention.ts';
+import { rangeGuards } from '../../api/visible-ranges.ts';
+import { bytesOfWrite } from '../../api/write-limits.ts';
+import { type CalledWrite, fencesOf } from '../../api/writes/called-write.ts';
+import { movedValue } from '../../api/writes/move.ts';
+import { checkOf, type Outcome, setOf } from '../../api/writes/write.ts';
+import { optionError } from '../../base/options/options.ts';
+import { moveBytesMax } from '../../protocol/prefix.ts';
+import { partWith, visiblePartsOf } from '../../protocol/reserved-keys.ts';
+import type { HeadReader } from './head-reader.ts';
+import { type PlanEngine, readLatest } from './plan-engine.ts';
 
 export interface MoveEngine extends PlanEngine {
   readonly heads: HeadReader;

@@ -3,13 +3,13 @@
  * reading a page, and committing a list of operations. `EtcdStore` sends them to etcd. In
  * `simulate`, they go to simulated nodes instead.
  */
-import type { CheckedCall, Reserve } from '../../api/call-options.js';
-import type { Common } from '../../api/client-state.js';
-import type { Page, PageQuery, StoreOperation } from '../../api/operation.js';
-import type { ReadPage } from '../../api/pages.js';
-import type { AtomicResult } from '../../api/store.js';
-import { failureOf } from '../../api/write-outcome.js';
-import type { EtcdLimits } from '../limits.js';
+import type { CheckedCall, Reserve } from '../../api/call-options.ts';
+import type { Common } from '../../api/client-state.ts';
+import type { Page, PageQuery, StoreOperation } from '../../api/operation.ts';
+import type { ReadPage } from '../../api/pages.ts';
+import type { AtomicResult } from '../../api/store.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import type { EtcdLimits } from '../limits.ts';
 
 export interface PlanEngine extends Common {
   readonly limits: EtcdLimits;

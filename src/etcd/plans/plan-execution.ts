@@ -10,15 +10,15 @@
  *      ^       no record yet, and the reads are unchanged
  *      └──────────────────────────────────┘
  */
-import { remainderOf, type WriteCall } from '../../api/call-options.js';
-import { keyText, spanOfKey } from '../../api/key-range.js';
-import type { KeySpan, Page, RawEntry, StoreOperation } from '../../api/operation.js';
-import { oneEntry } from '../../api/pages.js';
-import type { StoreEntry } from '../../api/store.js';
-import { Contender } from '../../api/transactions/contention.js';
-import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.js';
-import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
-import type { IdempotentCall } from '../../api/writes/once.js';
+import { remainderOf, type WriteCall } from '../../api/call-options.ts';
+import { keyText, spanOfKey } from '../../api/key-range.ts';
+import type { KeySpan, Page, RawEntry, StoreOperation } from '../../api/operation.ts';
+import { oneEntry } from '../../api/pages.ts';
+import type { StoreEntry } from '../../api/store.ts';
+import { Contender } from '../../api/transactions/contention.ts';
+import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.ts';
+import { type CalledWrite, fencesOf } from '../../api/writes/called-write.ts';
+import type { IdempotentCall } from '../../api/writes/once.ts';
 import {
   checkOf,
   type Effect,
@@ -26,16 +26,16 @@ import {
   type Outcome,
   recordsFailure,
   setOf,
-} from '../../api/writes/write.js';
-import { isRaftError } from '../../base/errors.js';
+} from '../../api/writes/write.ts';
+import { isRaftError } from '../../base/errors.ts';
 import {
   leavesKeyFree,
   type RecordedResult,
   recordIn,
   storedRecord,
-} from '../../protocol/once-record.js';
-import { type Plan, planOf, type Step } from './plan.js';
-import { type CommitResult, type PlanEngine, readLatest } from './plan-engine.js';
+} from '../../protocol/once-record.ts';
+import { type Plan, planOf, type Step } from './plan.ts';
+import { type CommitResult, type PlanEngine, readLatest } from './plan-engine.ts';
 
 /** Plans a write and executes it. A plan that reads nothing sends its commit synchronously. */
 export function executeWrite(engine: PlanEngine, write: CalledWrite): Promise<Outcome> {

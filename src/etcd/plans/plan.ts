@@ -10,17 +10,17 @@
  *
  * `plan-execution.ts` executes the plan.
  */
-import type { Codec } from '../../api/codec.js';
-import { isOneKey, keyText } from '../../api/key-range.js';
-import type { KeySpan, RawEntry, StoreOperation } from '../../api/operation.js';
-import { notANumber } from '../../api/store-errors.js';
-import { decodeAt } from '../../api/stored-value.js';
-import type { CalledWrite } from '../../api/writes/called-write.js';
-import { type Effect, isDeletion } from '../../api/writes/write.js';
-import { exactSumOf } from '../../protocol/number.js';
-import type { OperationOf } from '../connection/transaction-parts.js';
-import { areEqual } from '../writes/conditions.js';
-import type { PlanEngine } from './plan-engine.js';
+import type { Codec } from '../../api/codec.ts';
+import { isOneKey, keyText } from '../../api/key-range.ts';
+import type { KeySpan, RawEntry, StoreOperation } from '../../api/operation.ts';
+import { notANumber } from '../../api/store-errors.ts';
+import { decodeAt } from '../../api/stored-value.ts';
+import type { CalledWrite } from '../../api/writes/called-write.ts';
+import { type Effect, isDeletion } from '../../api/writes/write.ts';
+import { exactSumOf } from '../../protocol/number.ts';
+import type { OperationOf } from '../connection/transaction-parts.ts';
+import { areEqual } from '../writes/conditions.ts';
+import type { PlanEngine } from './plan-engine.ts';
 
 /** The operations to commit, and the result to report if the commit succeeds. */
 export interface Step {

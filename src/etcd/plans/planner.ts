@@ -8,14 +8,14 @@
  * Every write first waits for this client's earlier writes to the same keys (`../call-queue.ts`).
  */
 
-import type { CalledWrite } from '../../api/writes/called-write.js';
-import { moveIn } from '../../api/writes/move.js';
-import { footprintOf, type Outcome } from '../../api/writes/write.js';
-import { CallQueue } from '../call-queue.js';
-import { HeadReader } from './head-reader.js';
-import { executeMove, type MoveEngine } from './move-plan.js';
-import type { PlanEngine } from './plan-engine.js';
-import { executeWrite } from './plan-execution.js';
+import type { CalledWrite } from '../../api/writes/called-write.ts';
+import { moveIn } from '../../api/writes/move.ts';
+import { footprintOf, type Outcome } from '../../api/writes/write.ts';
+import { CallQueue } from '../call-queue.ts';
+import { HeadReader } from './head-reader.ts';
+import { executeMove, type MoveEngine } from './move-plan.ts';
+import type { PlanEngine } from './plan-engine.ts';
+import { executeWrite } from './plan-execution.ts';
 
 export class WritePlanner {
   /** Orders the writes to the same keys, including those that need no plan. */

@@ -13,7 +13,7 @@ import {
   type Outgoing,
   type Received,
   type Scalars,
-} from './messages.js';
+} from './messages.ts';
 
 /** Encodes a message. */
 export function encode<Name extends MessageName>(name: Name, message: Outgoing<Name>): Buffer {

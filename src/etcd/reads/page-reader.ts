@@ -6,21 +6,21 @@
  * `pageBytesMax` bytes. A page that still turns out too large is requested again with fewer keys.
  */
 
-import type { CheckedRange, ReadCall } from '../../api/call-options.js';
-import { codecs } from '../../api/codec.js';
-import type { Page, PageQuery } from '../../api/operation.js';
-import { compacted } from '../../api/store-errors.js';
-import type { InTransaction } from '../../api/transactions/run-engine.js';
-import type { Connection } from '../connection/connection.js';
-import { type EntryDecoding, entryOf, keyOnlyEntryOf } from '../entry.js';
-import { etcdErrorIn } from '../failure.js';
-import { isOneKey } from '../key-space.js';
-import { Expiry } from '../leases/expiry.js';
-import { type RangeReader, restartsMax } from '../locks/lock-keys.js';
-import type { Received } from '../protobuf/messages.js';
-import { readPageThatFits } from './page-size-limit.js';
-import { type PageRequest, visibleCount, visiblePage } from './range-filter.js';
-import { ReverseReader } from './reverse-reader.js';
+import type { CheckedRange, ReadCall } from '../../api/call-options.ts';
+import { codecs } from '../../api/codec.ts';
+import type { Page, PageQuery } from '../../api/operation.ts';
+import { compacted } from '../../api/store-errors.ts';
+import type { InTransaction } from '../../api/transactions/run-engine.ts';
+import type { Connection } from '../connection/connection.ts';
+import { type EntryDecoding, entryOf, keyOnlyEntryOf } from '../entry.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { isOneKey } from '../key-space.ts';
+import { Expiry } from '../leases/expiry.ts';
+import { type RangeReader, restartsMax } from '../locks/lock-keys.ts';
+import type { Received } from '../protobuf/messages.ts';
+import { readPageThatFits } from './page-size-limit.ts';
+import { type PageRequest, visibleCount, visiblePage } from './range-filter.ts';
+import { ReverseReader } from './reverse-reader.ts';
 
 type PageCall = ReadCall & Partial<CheckedRange> & InTransaction;
 

@@ -7,8 +7,8 @@
  * grpc-js supports that size limit only for a whole connection, and other responses cannot be
  * split. Large pages therefore use a separate connection (`connection/member.ts`).
  */
-import { isRaftError } from '../../base/errors.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
 
 /**
  * The largest pages that need no size limit. With etcd's default write limit, such a page is at

@@ -4,17 +4,17 @@
  * yet (`leases/expiry.ts`).
  */
 
-import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
-import type { Expiry, ReadKeys } from '../leases/expiry.js';
-import type { EtcdLimits } from '../limits.js';
+import { type EtcdSpan, nameOf, spanFrom } from '../key-space.ts';
+import type { Expiry, ReadKeys } from '../leases/expiry.ts';
+import type { EtcdLimits } from '../limits.ts';
 import {
   isLockKey,
   type KeyValue,
   keysOnlyPages,
   locksAmong,
   type RangeReader,
-} from '../locks/lock-keys.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
+} from '../locks/lock-keys.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
 
 export type PageRequest = Outgoing<'RangeRequest'> &
   EtcdSpan & { readonly limit: number; readonly revision: number };

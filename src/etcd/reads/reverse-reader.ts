@@ -8,10 +8,10 @@
  *     | 40,000           | 30,000       | 30,000                  |
  *                                       | 14,000 | 13,000 | 3,000 |   the next pages are here
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import type { Connection } from '../connection/connection.js';
-import type { EtcdSpan } from '../key-space.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { Connection } from '../connection/connection.ts';
+import type { EtcdSpan } from '../key-space.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
 
 const sortDescending = 2;
 

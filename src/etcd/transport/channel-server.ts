@@ -5,15 +5,15 @@
  * the messages.
  */
 import { parentPort } from 'node:worker_threads';
-import { Dialer } from '../connection/dialer.js';
-import { type GrpcPackage, loadGrpc } from '../connection/grpc.js';
-import type { GrpcStream, LocalChannel } from './channel.js';
+import { Dialer } from '../connection/dialer.ts';
+import { type GrpcPackage, loadGrpc } from '../connection/grpc.ts';
+import type { GrpcStream, LocalChannel } from './channel.ts';
 import {
   bufferOf,
   type ChannelCommand,
   type ChannelEvent,
   type ChannelFailure,
-} from './protocol.js';
+} from './protocol.ts';
 
 /** Serves the parent thread until the parent terminates this one. */
 export async function serveChannels(): Promise<void> {

@@ -4,8 +4,8 @@
  * Other implementations use a worker thread (`thread-channel.ts`) or a simulated etcd.
  */
 import type { Client as GrpcClient, Metadata } from '@grpc/grpc-js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { asIs } from './protocol.js';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { asIs } from './protocol.ts';
 
 /** The callback for a finished call. It receives either a failure or the encoded response. */
 export type CallCallback = (failure: unknown, response?: Buffer) => void;

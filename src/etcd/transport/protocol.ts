@@ -3,7 +3,7 @@
  * its gRPC connections while fake timers are installed (`channel-server.ts`). The store sends
  * `ChannelCommand` commands, and the worker replies with `ChannelEvent` messages.
  */
-import type { ResolvedEtcdOptions } from '../options.js';
+import type { ResolvedEtcdOptions } from '../options.ts';
 
 /** The identity serializer for grpc-js. Messages are encoded and decoded in `wire.ts` instead. */
 export const asIs = (bytes: Buffer): Buffer => bytes;

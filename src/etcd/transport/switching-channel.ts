@@ -6,11 +6,11 @@
  * further requests through a worker thread, where the timers are real.
  */
 
-import { systemClock } from '../../base/time/clock.js';
-import { areTimersFake } from '../../base/time/fake-time.js';
-import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
-import type { Target } from './protocol.js';
-import { ThreadChannel } from './thread-channel.js';
+import { systemClock } from '../../base/time/clock.ts';
+import { areTimersFake } from '../../base/time/fake-time.ts';
+import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.ts';
+import type { Target } from './protocol.ts';
+import { ThreadChannel } from './thread-channel.ts';
 
 /** Never reset, because sockets that were exposed to fake timers may keep using them. */
 let isThreadChosen = false;

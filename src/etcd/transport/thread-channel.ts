@@ -6,12 +6,12 @@
 import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
-import { withoutPreloads } from '../../actor/supervisor/preloads.js';
-import { entryFor } from '../../actor/supervisor/thread-entry.js';
-import { newThread } from '../../base/runtime/new-thread.js';
-import { builtFile } from '../../built-file.js';
-import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
-import { bufferOf, type ChannelCommand, type ChannelEvent, type Target } from './protocol.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
+import { entryFor } from '../../actor/supervisor/thread-entry.ts';
+import { newThread } from '../../base/runtime/new-thread.ts';
+import { builtFile } from '../../built-file.ts';
+import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.ts';
+import { bufferOf, type ChannelCommand, type ChannelEvent, type Target } from './protocol.ts';
 
 const threadFile = 'workers/etcd-channels.js';
 

@@ -3,11 +3,11 @@
  * calls `responsesOf` again whenever a stream ends, and `WatchAttempts` carries what the next
  * attempt needs to know about the previous ones.
  */
-import { onAbort } from '../../base/time/on-abort.js';
-import type { EtcdMember } from '../connection/member.js';
-import { etcdErrorIn } from '../failure.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
-import { noStalls, type Stalls } from './watch-stream.js';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { EtcdMember } from '../connection/member.ts';
+import { etcdErrorIn } from '../failure.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
+import { noStalls, type Stalls } from './watch-stream.ts';
 
 export interface WatchAttempts {
   stalls: Stalls;

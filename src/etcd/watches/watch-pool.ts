@@ -9,12 +9,12 @@
  */
 
 import type { Metadata } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import type { EtcdEnvironment } from '../environment.js';
-import type { EtcdLimits } from '../limits.js';
-import { methods, type Outgoing } from '../protobuf/messages.js';
-import type { ChannelSource, GrpcChannel } from '../transport/channel.js';
-import { type Stalls, WatchStream } from './watch-stream.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import type { EtcdEnvironment } from '../environment.ts';
+import type { EtcdLimits } from '../limits.ts';
+import { methods, type Outgoing } from '../protobuf/messages.ts';
+import type { ChannelSource, GrpcChannel } from '../transport/channel.ts';
+import { type Stalls, WatchStream } from './watch-stream.ts';
 
 const tickMs = 400;
 /** How many ticks a request may go without a response, unless the watch has stalled before. */

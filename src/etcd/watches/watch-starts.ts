@@ -3,8 +3,8 @@
  * them. Otherwise a compaction could overtake a watch that the application opened earlier, and make
  * it fail.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { type Clock, sleep } from '../../base/time/clock.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { type Clock, sleep } from '../../base/time/clock.ts';
 
 /** The time allowed for a watch to catch up. etcd serves watches that are behind every 100 ms. */
 const catchUpMs = 250;

@@ -12,10 +12,10 @@
  * to build them grows with the square of the number of changes, so a delete of 100,000 keys would
  * stall the watch.
  */
-import type { EtcdLimits } from '../limits.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
-import { decode, encode } from '../protobuf/wire.js';
-import type { GrpcStream } from '../transport/channel.js';
+import type { EtcdLimits } from '../limits.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
+import { decode, encode } from '../protobuf/wire.ts';
+import type { GrpcStream } from '../transport/channel.ts';
 
 /** The approximate memory overhead of a buffered response, in addition to its encoded size. */
 const responseBytes = 512;

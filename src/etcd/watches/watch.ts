@@ -11,19 +11,19 @@
  * revision earlier than necessary, which makes etcd reject it as compacted in that case.
  */
 
-import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
-import type { Change, RevisionChanges } from '../../api/store.js';
-import { compacted, futureRevision } from '../../api/store-errors.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { sleep } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import { timedOut } from '../../base/time/waiting.js';
-import type { Connection } from '../connection/connection.js';
-import type { EtcdSpan, KeySpace } from '../key-space.js';
-import type { RangeReader } from '../locks/lock-keys.js';
-import type { WatchFilter } from '../locks/watch-filter.js';
-import { type EtcdTimeline, restoredError } from '../newest-revision.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
+import type { CheckedCall, CheckedWatch } from '../../api/call-options.ts';
+import type { Change, RevisionChanges } from '../../api/store.ts';
+import { compacted, futureRevision } from '../../api/store-errors.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import { timedOut } from '../../base/time/waiting.ts';
+import type { Connection } from '../connection/connection.ts';
+import type { EtcdSpan, KeySpace } from '../key-space.ts';
+import type { RangeReader } from '../locks/lock-keys.ts';
+import type { WatchFilter } from '../locks/watch-filter.ts';
+import { type EtcdTimeline, restoredError } from '../newest-revision.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
 
 type Response = Received<'WatchResponse'>;
 type Event = Received<'Event'>;

@@ -6,9 +6,9 @@
  * to an earlier attempt. Their errors say nothing about whether the write was applied. Only the
  * attempts to send the write itself do, and `WriteAttempts` counts those.
  */
-import { Attempts, failureOf, type Settle } from '../../api/write-outcome.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import type { AttemptEffect } from '../failure.js';
+import { Attempts, failureOf, type Settle } from '../../api/write-outcome.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { AttemptEffect } from '../failure.ts';
 
 export class WriteAttempts {
   /** Whether it is safe to retry while an earlier attempt is in doubt. */

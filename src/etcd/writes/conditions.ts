@@ -11,9 +11,9 @@
  * The failure branch returns the checked values however large they are. The caller needs them as
  * they were at the moment of the check, and a compaction could remove them before a second request.
  */
-import { type Codec, codecs } from '../../api/codec.js';
-import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
-import { isSameValue } from '../../protocol/value.js';
+import { type Codec, codecs } from '../../api/codec.ts';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.ts';
+import { isSameValue } from '../../protocol/value.ts';
 import {
   createdAt,
   type EtcdOperation,
@@ -24,12 +24,12 @@ import {
   revisionIs,
   type Sum,
   valueIs,
-} from '../connection/transaction-parts.js';
-import { type KeySpace, nameOf } from '../key-space.js';
-import { keyOfLock } from '../locks/held-lock.js';
-import type { KeyValue } from '../locks/lock-keys.js';
-import type { Outgoing } from '../protobuf/messages.js';
-import type { RangeState } from './range-guards.js';
+} from '../connection/transaction-parts.ts';
+import { type KeySpace, nameOf } from '../key-space.ts';
+import { keyOfLock } from '../locks/held-lock.ts';
+import type { KeyValue } from '../locks/lock-keys.ts';
+import type { Outgoing } from '../protobuf/messages.ts';
+import type { RangeState } from './range-guards.ts';
 
 /** The keys that a failed attempt read, indexed by `nameOf`. */
 export type Found = ReadonlyMap<string, KeyValue>;

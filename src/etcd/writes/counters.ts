@@ -6,14 +6,14 @@
  * retries with the new values. Under contention, clients back off and take turns so that none
  * starves (`api/transactions/contention.ts`).
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { keyText } from '../../api/key-range.js';
-import { Contender, type Contention } from '../../api/transactions/contention.js';
-import type { Connection } from '../connection/connection.js';
-import type { Counter, EtcdOperation, OperationOf } from '../connection/transaction-parts.js';
-import { type KeySpace, nameOf } from '../key-space.js';
-import type { KeyValue } from '../locks/lock-keys.js';
-import type { Found } from './conditions.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { keyText } from '../../api/key-range.ts';
+import { Contender, type Contention } from '../../api/transactions/contention.ts';
+import type { Connection } from '../connection/connection.ts';
+import type { Counter, EtcdOperation, OperationOf } from '../connection/transaction-parts.ts';
+import { type KeySpace, nameOf } from '../key-space.ts';
+import type { KeyValue } from '../locks/lock-keys.ts';
+import type { Found } from './conditions.ts';
 
 export interface CounterParts {
   readonly connection: Connection;

@@ -15,15 +15,15 @@
  * Both keys have the form of lock keys (`locks/lock-keys.ts`). They lie in the ranges of any store
  * whose `prefix` is shorter, and that form makes such a store hide them and never delete them.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { failureOf } from '../../api/write-outcome.js';
-import { isRaftError, RaftError, type Settled } from '../../base/errors.js';
-import type { Connection } from '../connection/connection.js';
-import { revisionIs } from '../connection/transaction-parts.js';
-import { etcdErrorIn } from '../failure.js';
-import type { EtcdLease } from '../leases/lease.js';
-import type { KeyValue } from '../locks/lock-keys.js';
-import type { WriteAttempts } from './attempts.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { failureOf } from '../../api/write-outcome.ts';
+import { isRaftError, RaftError, type Settled } from '../../base/errors.ts';
+import type { Connection } from '../connection/connection.ts';
+import { revisionIs } from '../connection/transaction-parts.ts';
+import { etcdErrorIn } from '../failure.ts';
+import type { EtcdLease } from '../leases/lease.ts';
+import type { KeyValue } from '../locks/lock-keys.ts';
+import type { WriteAttempts } from './attempts.ts';
 
 export interface IdempotencyKey {
   readonly key: Uint8Array;

@@ -17,28 +17,28 @@
  * `idempotency-key-use.ts` determines the outcome of a write that got no response, and frees its
  * key. `unsettled-writes.ts` delays later writes until then.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { isRaftError } from '../../base/errors.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import type { Connection } from '../connection/connection.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import type { Connection } from '../connection/connection.ts';
 import {
   conditionsBeside,
   type EtcdTransaction,
   operationsMax,
   revisionIs,
-} from '../connection/transaction-parts.js';
-import { etcdErrorIn } from '../failure.js';
-import type { KeySpace } from '../key-space.js';
-import { backgroundCall, EtcdLease, grantLease } from '../leases/lease.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
-import type { WriteAttempts } from './attempts.js';
+} from '../connection/transaction-parts.ts';
+import { etcdErrorIn } from '../failure.ts';
+import type { KeySpace } from '../key-space.ts';
+import { backgroundCall, EtcdLease, grantLease } from '../leases/lease.ts';
+import type { Outgoing, Received } from '../protobuf/messages.ts';
+import type { WriteAttempts } from './attempts.ts';
 import {
   type IdempotencyKey,
   IdempotencyKeyUse,
   type IdempotencySession,
   idempotencyKeyName,
-} from './idempotency-key-use.js';
-import { UnsettledWrites } from './unsettled-writes.js';
+} from './idempotency-key-use.ts';
+import { UnsettledWrites } from './unsettled-writes.ts';
 
 /** How long the keys outlive an application that exits without closing its store. */
 const sessionTtlMs = 60_000;

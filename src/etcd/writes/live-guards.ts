@@ -10,17 +10,17 @@
  * A write therefore needs no extra request unless it finds a due key, or is too large to include
  * the comparisons and has to check for due keys first.
  */
-import { bytesOfWrite } from '../../api/write-limits.js';
+import { bytesOfWrite } from '../../api/write-limits.ts';
 import {
   conditionsBeside,
   type EtcdOperation,
   writeCountOf,
-} from '../connection/transaction-parts.js';
-import { type EtcdSpan, isOneKey, type KeySpace, nameOf } from '../key-space.js';
-import type { Purpose } from '../leases/expired-keys.js';
-import type { Expiry } from '../leases/expiry.js';
-import type { Outgoing } from '../protobuf/messages.js';
-import type { Conditions, Found } from './conditions.js';
+} from '../connection/transaction-parts.ts';
+import { type EtcdSpan, isOneKey, type KeySpace, nameOf } from '../key-space.ts';
+import type { Purpose } from '../leases/expired-keys.ts';
+import type { Expiry } from '../leases/expiry.ts';
+import type { Outgoing } from '../protobuf/messages.ts';
+import type { Conditions, Found } from './conditions.ts';
 
 /**
  * A write larger than this gets no extra comparisons, because they could push it over etcd's

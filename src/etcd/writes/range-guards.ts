@@ -11,17 +11,17 @@
  * only that nothing changed after this second read. This approach needs no history either.
  */
 
-import { optionError } from '../../base/options/options.js';
-import type { OperationOf } from '../connection/transaction-parts.js';
-import type { EtcdSpan, KeySpace } from '../key-space.js';
-import type { Expiry } from '../leases/expiry.js';
-import type { EtcdLimits } from '../limits.js';
+import { optionError } from '../../base/options/options.ts';
+import type { OperationOf } from '../connection/transaction-parts.ts';
+import type { EtcdSpan, KeySpace } from '../key-space.ts';
+import type { Expiry } from '../leases/expiry.ts';
+import type { EtcdLimits } from '../limits.ts';
 import {
   type KeyValue,
   keyPages,
   type RangeReader,
   retryOnCompaction,
-} from '../locks/lock-keys.js';
+} from '../locks/lock-keys.ts';
 
 /** The keys in a span at one revision, excluding lock keys. */
 export interface RangeState {

@@ -6,10 +6,10 @@
  * A write waits only for the writes that failed before it arrived. Under overload, others keep
  * failing, and waiting for those too would stop all writes.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import type { Clock } from '../../base/time/clock.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 interface Unsettled {
   /** The number of writes that failed before this one. */

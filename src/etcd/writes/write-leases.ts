@@ -6,13 +6,13 @@
  * `release` once no attempt can reach etcd any more. If etcd reports a missing lease,
  * `replaceEnded` finds out which one it is.
  */
-import type { CheckedCall } from '../../api/call-options.js';
-import type { LeaseId } from '../../api/store.js';
-import { leaseEnded } from '../../api/store-errors.js';
-import type { Connection } from '../connection/connection.js';
-import type { EtcdOperation, Sum } from '../connection/transaction-parts.js';
-import type { TtlLeases } from '../leases/ttl-leases.js';
-import type { TtlLease } from '../leases/ttl-pool.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import type { LeaseId } from '../../api/store.ts';
+import { leaseEnded } from '../../api/store-errors.ts';
+import type { Connection } from '../connection/connection.ts';
+import type { EtcdOperation, Sum } from '../connection/transaction-parts.ts';
+import type { TtlLeases } from '../leases/ttl-leases.ts';
+import type { TtlLease } from '../leases/ttl-pool.ts';
 
 export interface LeaseParts {
   readonly connection: Connection;

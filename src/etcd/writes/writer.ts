@@ -9,11 +9,11 @@
  * the write depends on an expired key, which is deleted first (`live-guards.ts`).
  */
 
-import type { CheckedCall } from '../../api/call-options.js';
-import { type Codec, codecs } from '../../api/codec.js';
-import { keyText } from '../../api/key-range.js';
-import type { Lock, StoreEntry } from '../../api/store.js';
-import { lockNotHeld, notANumber } from '../../api/store-errors.js';
+import type { CheckedCall } from '../../api/call-options.ts';
+import { type Codec, codecs } from '../../api/codec.ts';
+import { keyText } from '../../api/key-range.ts';
+import type { Lock, StoreEntry } from '../../api/store.ts';
+import { lockNotHeld, notANumber } from '../../api/store-errors.ts';
 import {
   type Counter,
   type EtcdOperation,
@@ -23,21 +23,21 @@ import {
   type Sum,
   sumOf,
   writesOf,
-} from '../connection/transaction-parts.js';
-import { foundEntryOf } from '../entry.js';
-import { etcdErrorIn } from '../failure.js';
-import { nameOf } from '../key-space.js';
-import { Expiry } from '../leases/expiry.js';
-import { keyOfLock } from '../locks/held-lock.js';
-import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.js';
-import type { PlanCall } from '../plans/plan-engine.js';
-import { type WriteAttempts, withAttempts } from './attempts.js';
-import { allows, Conditions, type Found } from './conditions.js';
-import { type CounterParts, Counters } from './counters.js';
-import type { IdempotencyKeys, WriteResponse } from './idempotency-keys.js';
-import { LiveGuards } from './live-guards.js';
-import { checkComparisons, type RangeState, stateOf } from './range-guards.js';
-import { type LeaseParts, WriteLeases } from './write-leases.js';
+} from '../connection/transaction-parts.ts';
+import { foundEntryOf } from '../entry.ts';
+import { etcdErrorIn } from '../failure.ts';
+import { nameOf } from '../key-space.ts';
+import { Expiry } from '../leases/expiry.ts';
+import { keyOfLock } from '../locks/held-lock.ts';
+import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.ts';
+import type { PlanCall } from '../plans/plan-engine.ts';
+import { type WriteAttempts, withAttempts } from './attempts.ts';
+import { allows, Conditions, type Found } from './conditions.ts';
+import { type CounterParts, Counters } from './counters.ts';
+import type { IdempotencyKeys, WriteResponse } from './idempotency-keys.ts';
+import { LiveGuards } from './live-guards.ts';
+import { checkComparisons, type RangeState, stateOf } from './range-guards.ts';
+import { type LeaseParts, WriteLeases } from './write-leases.ts';
 
 /** The parts of the store that the writer uses. */
 export interface WriterParts extends LeaseParts, CounterParts {

@@ -11,20 +11,20 @@
  * to its own window and never to the next one. Concurrent requests from one client are batched into
  * a single write.
  */
-import type { Call } from '../../api/bounds/bounded-call.js';
-import type { BasicStore, StoreEntry } from '../../api/store.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import type { BasicStore, StoreEntry } from '../../api/store.ts';
 import {
   checkOption,
   checkOptions,
   decimal,
   type Option,
   optionError,
-} from '../../base/options/options.js';
-import { inMicrotask } from '../../base/runtime/promises.js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { AdapterCalls } from './adapter-calls.js';
-import { checkFramework } from './framework-version.js';
-import { KeyQueues } from './key-queues.js';
+} from '../../base/options/options.ts';
+import { inMicrotask } from '../../base/runtime/promises.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { AdapterCalls } from './adapter-calls.ts';
+import { checkFramework } from './framework-version.ts';
+import { KeyQueues } from './key-queues.ts';
 import {
   bindToCall,
   expiryAfter,
@@ -34,8 +34,8 @@ import {
   storableKey,
   valueToJson,
   whenOpen,
-} from './namespace.js';
-import { type AdapterOptions, rateLimitOptions } from './options.js';
+} from './namespace.ts';
+import { type AdapterOptions, rateLimitOptions } from './options.ts';
 
 export type { AdapterOptions };
 

@@ -6,10 +6,10 @@
  */
 
 import { Store as BaseStore, type SessionData } from 'express-session';
-import type { BasicStore } from '../../api/store.js';
-import { checkFramework } from './framework-version.js';
-import type { SessionStoreOptions } from './options.js';
-import { Sessions, withCallback } from './sessions.js';
+import type { BasicStore } from '../../api/store.ts';
+import { checkFramework } from './framework-version.ts';
+import type { SessionStoreOptions } from './options.ts';
+import { Sessions, withCallback } from './sessions.ts';
 
 export type { SessionStoreOptions };
 

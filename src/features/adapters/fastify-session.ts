@@ -6,9 +6,9 @@
  * each session that it returns in order to recognize Fastify's copy of it later.
  */
 
-import type { BasicStore } from '../../api/store.js';
-import type { SessionStoreOptions } from './options.js';
-import { Sessions, withCallback } from './sessions.js';
+import type { BasicStore } from '../../api/store.ts';
+import type { SessionStoreOptions } from './options.ts';
+import { Sessions, withCallback } from './sessions.ts';
 
 export type { SessionStoreOptions };
 

@@ -6,9 +6,9 @@
  * uses that adapter.
  */
 import { readFileSync } from 'node:fs';
-import { type RaftError, tryOrUndefined } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { builtFile } from '../../built-file.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { builtFile } from '../../built-file.ts';
 
 /** The oldest and newest supported major version of each framework. */
 export const frameworkMajors = {

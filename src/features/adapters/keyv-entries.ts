@@ -9,11 +9,11 @@
  * The earlier layouts are usually empty. If `EarlierKeys` can show that for the key, a call takes a
  * single `get` or `set`.
  */
-import type { CodecName } from '../../api/codec.js';
-import type { BasicStore, Store, Value } from '../../api/store.js';
-import { applyToJson } from '../shared/to-json.js';
-import type { CacheNames, PlainEntries } from './entries/entries.js';
-import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.js';
+import type { CodecName } from '../../api/codec.ts';
+import type { BasicStore, Store, Value } from '../../api/store.ts';
+import { applyToJson } from '../shared/to-json.ts';
+import type { CacheNames, PlainEntries } from './entries/entries.ts';
+import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.ts';
 import {
   expiryAfter,
   isHashed,
@@ -22,7 +22,7 @@ import {
   readMany,
   valueToJson,
   writeInGroups,
-} from './namespace.js';
+} from './namespace.ts';
 
 /**
  * The value stored under a hashed key, which includes the original key. Other keys hold only the

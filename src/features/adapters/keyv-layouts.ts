@@ -11,10 +11,10 @@
  * to the last. Keyv 6 cannot write in Keyv 5's layout, because there `a` and `NAMESPACE:a` would be
  * the same key.
  */
-import type { RaftError } from '../../base/errors.js';
-import { invalidValue, optionError } from '../../base/options/options.js';
-import { type CacheNames, cacheNameOf } from './entries/entries.js';
-import { prefixOf, storableKey } from './namespace.js';
+import type { RaftError } from '../../base/errors.ts';
+import { invalidValue, optionError } from '../../base/options/options.ts';
+import { type CacheNames, cacheNameOf } from './entries/entries.ts';
+import { prefixOf, storableKey } from './namespace.ts';
 
 export interface KeyLayout {
   /** The prefix of the store keys. */

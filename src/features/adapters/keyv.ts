@@ -9,8 +9,8 @@
  * why some getters have side effects.
  */
 import { EventEmitter } from 'node:events';
-import { type Call, unboundedCall } from '../../api/bounds/bounded-call.js';
-import type { BasicStore } from '../../api/store.js';
+import { type Call, unboundedCall } from '../../api/bounds/bounded-call.ts';
+import type { BasicStore } from '../../api/store.ts';
 import {
   anyList,
   checkOption,
@@ -19,23 +19,23 @@ import {
   invalidValue,
   optionError,
   rejectExtraOptions,
-} from '../../base/options/options.js';
-import { suggestion } from '../../base/options/similar-names.js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { AdapterCalls } from './adapter-calls.js';
-import type { Entries } from './entries/entries.js';
-import { Placement, type PlacementOptions, placementOptions } from './entries/placement.js';
-import { checkFramework } from './framework-version.js';
-import { EarlierKeys, KeyvEntries } from './keyv-entries.js';
+} from '../../base/options/options.ts';
+import { suggestion } from '../../base/options/similar-names.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { AdapterCalls } from './adapter-calls.ts';
+import type { Entries } from './entries/entries.ts';
+import { Placement, type PlacementOptions, placementOptions } from './entries/placement.ts';
+import { checkFramework } from './framework-version.ts';
+import { EarlierKeys, KeyvEntries } from './keyv-entries.ts';
 import {
   type KeyLayouts,
   layoutsOfKey,
   layoutsOfKeyv5,
   layoutsOfKeyv6,
   sharedAdapterError,
-} from './keyv-layouts.js';
-import { bindToCall, namespaceOption, whenOpen, writeInGroups } from './namespace.js';
-import { type BoundOptions, missingNamespace, type TimeoutOptions } from './options.js';
+} from './keyv-layouts.ts';
+import { bindToCall, namespaceOption, whenOpen, writeInGroups } from './namespace.ts';
+import { type BoundOptions, missingNamespace, type TimeoutOptions } from './options.ts';
 
 export type { BoundOptions, TimeoutOptions };
 

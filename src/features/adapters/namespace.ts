@@ -11,17 +11,17 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Call } from '../../api/bounds/bounded-call.js';
-import type { CodecName } from '../../api/codec.js';
-import { type LateWrites, lateWritesOf } from '../../api/late-writes.js';
-import type { BasicStore, Key, ReadOptions, SetOptions, Value } from '../../api/store.js';
-import { infoOf, type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
-import { isRaftError } from '../../base/errors.js';
-import { invalidValue, type Option, protective } from '../../base/options/options.js';
-import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.js';
-import { valueTooLarge } from '../../protocol/encoding/value-errors.js';
-import type { ReservedName } from '../../protocol/reserved-keys.js';
-import { shortText } from '../shared/arguments.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import type { CodecName } from '../../api/codec.ts';
+import { type LateWrites, lateWritesOf } from '../../api/late-writes.ts';
+import type { BasicStore, Key, ReadOptions, SetOptions, Value } from '../../api/store.ts';
+import { infoOf, type SizeLimits, sizeLimitsOf } from '../../api/write-limits.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { invalidValue, type Option, protective } from '../../base/options/options.ts';
+import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.ts';
+import { valueTooLarge } from '../../protocol/encoding/value-errors.ts';
+import type { ReservedName } from '../../protocol/reserved-keys.ts';
+import { shortText } from '../shared/arguments.ts';
 
 /** An open store, with its codec and size limits. */
 export interface OpenedStore extends SizeLimits {

@@ -2,16 +2,16 @@
  * The option types and validation tables that balsa's framework adapters share. They are in a
  * separate file so that importing them does not load any framework.
  */
-import { callTimeout } from '../../api/bounds/call-limit.js';
-import type { RaftError } from '../../base/errors.js';
+import { callTimeout } from '../../api/bounds/call-limit.ts';
+import type { RaftError } from '../../base/errors.ts';
 import {
   flag,
   integer,
   type Option,
   type OptionTable,
   optionError,
-} from '../../base/options/options.js';
-import { namespaceOption } from './namespace.js';
+} from '../../base/options/options.ts';
+import { namespaceOption } from './namespace.ts';
 
 /** The `timeoutMs` option of balsa's adapters for other libraries, such as `KeyvStore`. */
 export interface TimeoutOptions {

@@ -8,14 +8,14 @@
  * session. A session that was destroyed or has expired in the meantime is not recreated.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.js';
-import type { CodecName } from '../../api/codec.js';
-import type { BasicStore, BasicTransaction } from '../../api/store.js';
-import { sizeLimitsOf } from '../../api/write-limits.js';
-import { checkOptions, invalidValue } from '../../base/options/options.js';
-import { wallClockMs } from '../../base/time/clock.js';
-import { AdapterCalls } from './adapter-calls.js';
-import { KeyQueues } from './key-queues.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import type { CodecName } from '../../api/codec.ts';
+import type { BasicStore, BasicTransaction } from '../../api/store.ts';
+import { sizeLimitsOf } from '../../api/write-limits.ts';
+import { checkOptions, invalidValue } from '../../base/options/options.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
+import { AdapterCalls } from './adapter-calls.ts';
+import { KeyQueues } from './key-queues.ts';
 import {
   bindToCall,
   expiryAfter,
@@ -26,8 +26,8 @@ import {
   storableKey,
   valueToJson,
   whenOpen,
-} from './namespace.js';
-import { type SessionStoreOptions, sessionStoreOptions } from './options.js';
+} from './namespace.ts';
+import { type SessionStoreOptions, sessionStoreOptions } from './options.ts';
 
 /** The session properties that the frameworks manage. */
 export interface Session {

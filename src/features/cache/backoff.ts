@@ -3,9 +3,9 @@
  * `RAFT_OVERLOADED` error for giving up. The waits use real timers, so fake timers in a user's
  * tests do not stall them.
  */
-import { RaftError } from '../../base/errors.js';
-import { random, startRealTimer } from '../shared/ambient.js';
-import type { CacheSpace } from './format/space.js';
+import { RaftError } from '../../base/errors.ts';
+import { random, startRealTimer } from '../shared/ambient.ts';
+import type { CacheSpace } from './format/space.ts';
 
 export function pause(ms: number): Promise<undefined> {
   return new Promise((resolve) => startRealTimer(ms, () => resolve(undefined)));

@@ -15,37 +15,37 @@
  * docs/internals/cache.md describes the design.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.js';
-import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
-import type { Store, Transaction, Value } from '../../api/store.js';
-import { tryOrUndefined } from '../../base/errors.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.ts';
+import type { Store, Transaction, Value } from '../../api/store.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
 import {
   callback,
   checkOption,
   checkOptions,
   invalidValue,
   optionError,
-} from '../../base/options/options.js';
-import { currentScope, unscoped } from '../../base/runtime/scope.js';
+} from '../../base/options/options.ts';
+import { currentScope, unscoped } from '../../base/runtime/scope.ts';
 import {
   checkCallOptions,
   checkChangeOptions,
   checkSameStore,
   checkStore,
   nameOption,
-} from '../shared/arguments.js';
-import { withinTransaction, withoutTransaction } from '../shared/transactions.js';
-import { SizeLimit } from './capacity/size-limit.js';
-import { SpaceAllocator } from './capacity/space-allocator.js';
-import { monitorFreeSpace } from './capacity/store-share.js';
-import { tagPath } from './format/keys.js';
-import { type Packed, pack } from './format/payload.js';
-import { isExpired, kindOf } from './format/record.js';
-import { CacheSpace } from './format/space.js';
-import type { UsageCounters } from './format/usage-counters.js';
-import { type CacheLimits, cacheLimits } from './limits.js';
-import { LoadContext, refuseNestedLoad } from './loads/load-context.js';
-import { Loader, type LoaderParts, type LoadRequest } from './loads/loader.js';
+} from '../shared/arguments.ts';
+import { withinTransaction, withoutTransaction } from '../shared/transactions.ts';
+import { SizeLimit } from './capacity/size-limit.ts';
+import { SpaceAllocator } from './capacity/space-allocator.ts';
+import { monitorFreeSpace } from './capacity/store-share.ts';
+import { tagPath } from './format/keys.ts';
+import { type Packed, pack } from './format/payload.ts';
+import { isExpired, kindOf } from './format/record.ts';
+import { CacheSpace } from './format/space.ts';
+import type { UsageCounters } from './format/usage-counters.ts';
+import { type CacheLimits, cacheLimits } from './limits.ts';
+import { LoadContext, refuseNestedLoad } from './loads/load-context.ts';
+import { Loader, type LoaderParts, type LoadRequest } from './loads/loader.ts';
 import {
   type CheckedLoad,
   cacheOptions,
@@ -53,12 +53,12 @@ import {
   checkLoad,
   checkSet,
   checkTags,
-} from './options.js';
-import { statsOf } from './overview.js';
-import { ReadLog } from './read-log.js';
-import { type LookupResult, Reader } from './reader.js';
-import { Reporter } from './reporter.js';
-import type * as api from './types.js';
+} from './options.ts';
+import { statsOf } from './overview.ts';
+import { ReadLog } from './read-log.ts';
+import { type LookupResult, Reader } from './reader.ts';
+import { Reporter } from './reporter.ts';
+import type * as api from './types.ts';
 import {
   entryBytesMaxOf,
   fits,
@@ -66,8 +66,8 @@ import {
   type Step,
   tagSteps,
   valueSteps,
-} from './writes/steps.js';
-import { type WriteResult, Writer } from './writes/writer.js';
+} from './writes/steps.ts';
+import { type WriteResult, Writer } from './writes/writer.ts';
 
 const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
 

@@ -15,11 +15,11 @@
  *   eviction pass deletes the least recently used entries when space runs low.
  * - `format/` defines the stored keys and values, and `old-layout.ts` converts an earlier layout.
  */
-import type { Store, Value } from '../../api/store.js';
-import { StoreCache } from './cache.js';
-import type { Cache, CacheOptions } from './types.js';
+import type { Store, Value } from '../../api/store.ts';
+import { StoreCache } from './cache.ts';
+import type { Cache, CacheOptions } from './types.ts';
 
-export type * from './types.js';
+export type * from './types.ts';
 
 /**
  * Opens a named cache in `store`.

@@ -6,8 +6,8 @@
  * total size in the `bytes` field of the `state` key. Releases 0.6.0 and 0.7.0 leave one of those
  * pages in the store when they open such a cache.
  */
-import type { CacheSpace } from './format/space.js';
-import { UsageCounters } from './format/usage-counters.js';
+import type { CacheSpace } from './format/space.ts';
+import { UsageCounters } from './format/usage-counters.ts';
 
 const directoryPaths = ['o/', 'p/', 'x/'];
 

@@ -3,17 +3,17 @@
  * cache handle. Used by `Cache.stats`, the dashboard, the `balsa cache` command, and the code that
  * shrinks caches when the store fills up.
  */
-import type { Store } from '../../api/store.js';
-import { namesBelow } from '../shared/names.js';
-import { traitsOf } from '../shared/traits.js';
-import { pagesOf } from './capacity/records.js';
-import { CacheKeys, rootPrefix } from './format/keys.js';
-import { isExpired } from './format/record.js';
-import { CacheSpace } from './format/space.js';
-import { type CacheState, UsageCounters, usageCountersBytes } from './format/usage-counters.js';
-import { cacheLimits } from './limits.js';
-import type { ReadLog } from './read-log.js';
-import type { CacheStats } from './types.js';
+import type { Store } from '../../api/store.ts';
+import { namesBelow } from '../shared/names.ts';
+import { traitsOf } from '../shared/traits.ts';
+import { pagesOf } from './capacity/records.ts';
+import { CacheKeys, rootPrefix } from './format/keys.ts';
+import { isExpired } from './format/record.ts';
+import { CacheSpace } from './format/space.ts';
+import { type CacheState, UsageCounters, usageCountersBytes } from './format/usage-counters.ts';
+import { cacheLimits } from './limits.ts';
+import type { ReadLog } from './read-log.ts';
+import type { CacheStats } from './types.ts';
 
 /**
  * The name and statistics of a cache. `bytesMax` is the size limit of the most recently opened

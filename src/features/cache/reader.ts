@@ -12,10 +12,10 @@
  * record the hit, so that eviction can spare the entry.
  */
 
-import type { Store, Value } from '../../api/store.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import { tagPath } from './format/keys.js';
-import { bytesIn, unpack } from './format/payload.js';
+import type { Store, Value } from '../../api/store.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import { tagPath } from './format/keys.ts';
+import { bytesIn, unpack } from './format/payload.ts';
 import {
   hasLinks,
   isExpired,
@@ -25,9 +25,9 @@ import {
   payloadOf,
   type StoredRecord,
   type TagLink,
-} from './format/record.js';
-import type { CacheSpace } from './format/space.js';
-import type { ReadLog } from './read-log.js';
+} from './format/record.ts';
+import type { CacheSpace } from './format/space.ts';
+import type { ReadLog } from './read-log.ts';
 
 /**
  * A load lock: the right to fill a key with a loaded value. Overwriting or deleting the key, or

@@ -10,15 +10,15 @@
  * 3. It writes _access reports_: records that list the hashes of recently read keys. Eviction uses
  *    them to spare those entries.
  */
-import { isRaftError } from '../../base/errors.js';
-import { newToken, random, startBackgroundTimer } from '../shared/ambient.js';
-import { pause } from './backoff.js';
-import type { SpaceAllocator } from './capacity/space-allocator.js';
-import { accessHashDigits, toBase36 } from './format/keys.js';
-import type { CacheSpace } from './format/space.js';
-import type { UsageCounters } from './format/usage-counters.js';
-import { readConvertedCounters } from './old-layout.js';
-import type { ReadLog } from './read-log.js';
+import { isRaftError } from '../../base/errors.ts';
+import { newToken, random, startBackgroundTimer } from '../shared/ambient.ts';
+import { pause } from './backoff.ts';
+import type { SpaceAllocator } from './capacity/space-allocator.ts';
+import { accessHashDigits, toBase36 } from './format/keys.ts';
+import type { CacheSpace } from './format/space.ts';
+import type { UsageCounters } from './format/usage-counters.ts';
+import { readConvertedCounters } from './old-layout.ts';
+import type { ReadLog } from './read-log.ts';
 
 interface ReporterParts {
   readonly space: CacheSpace;

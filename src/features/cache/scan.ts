@@ -5,12 +5,12 @@
  * stored verbatim (`isPlain`), not those stored as a hash, and it does not check whether an entry's
  * tags were invalidated.
  */
-import type { ReadOptions, Store, Value } from '../../api/store.js';
-import { checkStore } from '../shared/arguments.js';
-import { bytesIn, unpack } from './format/payload.js';
-import { isExpired, kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
-import { CacheSpace } from './format/space.js';
-import { cacheLimits } from './limits.js';
+import type { ReadOptions, Store, Value } from '../../api/store.ts';
+import { checkStore } from '../shared/arguments.ts';
+import { bytesIn, unpack } from './format/payload.ts';
+import { isExpired, kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.ts';
+import { CacheSpace } from './format/space.ts';
+import { cacheLimits } from './limits.ts';
 
 /**
  * How many chunks of a large value are read at a time. This many keys fit in a request to any

@@ -13,23 +13,23 @@
  * job then gets a generated id in the same commit, or just before it if both jobs are large.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.js';
-import { type LateWrites, lateWritesOf } from '../../api/late-writes.js';
-import type { AtomicResult, StoreEntry, Transaction } from '../../api/store.js';
-import { failureOf, settledBy } from '../../api/write-outcome.js';
-import { isRaftError, RaftError, type Settled } from '../../base/errors.js';
-import { allSettled } from '../../base/runtime/promises.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import { newToken } from '../shared/ambient.js';
-import { checkSameStore } from '../shared/arguments.js';
-import { CommitCapacity, noReserve, renamed } from './changes.js';
-import { addWithin } from './edits.js';
-import { raiseHints, raiseHintsWithin } from './groups/hints.js';
-import type { Check, JobStore, StoredJob } from './job-store.js';
-import { candidatePathsOf, generatedId, RankSequence, successorPath } from './keys.js';
-import type { JobRecord, SizedBody } from './records.js';
-import type { AddResult } from './types/index.js';
-import { initialStateOf, JobWriter } from './writer.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import { type LateWrites, lateWritesOf } from '../../api/late-writes.ts';
+import type { AtomicResult, StoreEntry, Transaction } from '../../api/store.ts';
+import { failureOf, settledBy } from '../../api/write-outcome.ts';
+import { isRaftError, RaftError, type Settled } from '../../base/errors.ts';
+import { allSettled } from '../../base/runtime/promises.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import { newToken } from '../shared/ambient.ts';
+import { checkSameStore } from '../shared/arguments.ts';
+import { CommitCapacity, noReserve, renamed } from './changes.ts';
+import { addWithin } from './edits.ts';
+import { raiseHints, raiseHintsWithin } from './groups/hints.ts';
+import type { Check, JobStore, StoredJob } from './job-store.ts';
+import { candidatePathsOf, generatedId, RankSequence, successorPath } from './keys.ts';
+import type { JobRecord, SizedBody } from './records.ts';
+import type { AddResult } from './types/index.ts';
+import { initialStateOf, JobWriter } from './writer.ts';
 
 /** A job that is about to be added and has no rank yet. */
 export interface NewJob extends SizedBody {

@@ -5,13 +5,13 @@
  * can show how far the operation got.
  */
 
-import type { Store } from '../../api/store.js';
-import { isRaftError } from '../../base/errors.js';
-import { traitsOf } from '../shared/traits.js';
-import { reserve, retried } from './changes.js';
-import { edit } from './edits.js';
+import type { Store } from '../../api/store.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { traitsOf } from '../shared/traits.ts';
+import { reserve, retried } from './changes.ts';
+import { edit } from './edits.ts';
 
-import { JobStore, type StoredJob } from './job-store.js';
+import { JobStore, type StoredJob } from './job-store.ts';
 
 /** How many jobs are changed concurrently. */
 const batchMax = 32;

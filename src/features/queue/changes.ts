@@ -12,16 +12,16 @@
  * which parts a commit may use.
  */
 
-import type { BalsaAtomic } from '../../api/store.js';
-import { isRaftError } from '../../base/errors.js';
-import { newToken, nowMs, random } from '../shared/ambient.js';
-import { departureCounterOf } from './counters.js';
-import type { Check, JobStore, StoredJob } from './job-store.js';
-import { groupIn, successorPath } from './keys.js';
-import { hasRun, type JobRecord, recordOverheadBytes, shortenError, without } from './records.js';
-import { observedCommit } from './simulation-hooks.js';
-import { isReplacedBy } from './succession.js';
-import type { JobError } from './types/index.js';
+import type { BalsaAtomic } from '../../api/store.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { newToken, nowMs, random } from '../shared/ambient.ts';
+import { departureCounterOf } from './counters.ts';
+import type { Check, JobStore, StoredJob } from './job-store.ts';
+import { groupIn, successorPath } from './keys.ts';
+import { hasRun, type JobRecord, recordOverheadBytes, shortenError, without } from './records.ts';
+import { observedCommit } from './simulation-hooks.ts';
+import { isReplacedBy } from './succession.ts';
+import type { JobError } from './types/index.ts';
 import {
   type Change,
   holdsGroup,
@@ -31,7 +31,7 @@ import {
   keepsGroup,
   operationsOf,
   type Target,
-} from './writer.js';
+} from './writer.ts';
 
 /**
  * Operations set aside in each commit for keys that its jobs share: one per counter, one for the

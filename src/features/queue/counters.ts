@@ -11,11 +11,11 @@
  * concurrently with many others writes a _delta_ instead: a shard with a unique name. Deltas are
  * merged into the regular shards later.
  */
-import type { Store, StoreEntry } from '../../api/store.js';
-import { newToken, random } from '../shared/ambient.js';
-import type { StoreTraits } from '../shared/traits.js';
-import type { QueueLimits } from './limits.js';
-import type { RecordCodec } from './records.js';
+import type { Store, StoreEntry } from '../../api/store.ts';
+import { newToken, random } from '../shared/ambient.ts';
+import type { StoreTraits } from '../shared/traits.ts';
+import type { QueueLimits } from './limits.ts';
+import type { RecordCodec } from './records.ts';
 
 export type CountedState = 'waiting' | 'blocked' | 'delayed' | 'failed';
 

@@ -11,15 +11,15 @@
  * user's transaction.
  */
 
-import { optionalRead } from '../../api/optional-access.js';
-import type { Transaction, Value, WriteResult } from '../../api/store.js';
-import { checkSameStore } from '../shared/arguments.js';
-import { renamed, reserve, shrinkToFit, writeChange } from './changes.js';
-import { raiseHintsFor } from './groups/hints.js';
-import type { JobStore, StoredJob } from './job-store.js';
-import { candidatePathsOf, successorPath } from './keys.js';
-import { observedCommit } from './simulation-hooks.js';
-import { type Change, JobWriter } from './writer.js';
+import { optionalRead } from '../../api/optional-access.ts';
+import type { Transaction, Value, WriteResult } from '../../api/store.ts';
+import { checkSameStore } from '../shared/arguments.ts';
+import { renamed, reserve, shrinkToFit, writeChange } from './changes.ts';
+import { raiseHintsFor } from './groups/hints.ts';
+import type { JobStore, StoredJob } from './job-store.ts';
+import { candidatePathsOf, successorPath } from './keys.ts';
+import { observedCommit } from './simulation-hooks.ts';
+import { type Change, JobWriter } from './writer.ts';
 
 /** The jobs that have a given id. */
 export interface JobsWithId {

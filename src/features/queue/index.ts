@@ -28,18 +28,18 @@
  */
 
 // docs/internals/queue.md describes the design in more detail.
-import { CallLimit } from '../../api/bounds/call-limit.js';
-import type { Store, Value } from '../../api/store.js';
-import { checkCallOptions, checkStore } from '../shared/arguments.js';
-import { withoutTransaction } from '../shared/transactions.js';
-import { queueLimits } from './limits.js';
-import { allMetrics, namesIn, prometheusOf } from './metrics.js';
-import { queueOf } from './open.js';
-import { observedCall } from './simulation-hooks.js';
-import type { Queue, QueueCallOptions, QueueOptions } from './types/index.js';
+import { CallLimit } from '../../api/bounds/call-limit.ts';
+import type { Store, Value } from '../../api/store.ts';
+import { checkCallOptions, checkStore } from '../shared/arguments.ts';
+import { withoutTransaction } from '../shared/transactions.ts';
+import { queueLimits } from './limits.ts';
+import { allMetrics, namesIn, prometheusOf } from './metrics.ts';
+import { queueOf } from './open.ts';
+import { observedCall } from './simulation-hooks.ts';
+import type { Queue, QueueCallOptions, QueueOptions } from './types/index.ts';
 
-export { PermanentError } from './permanent-error.js';
-export type * from './types/index.js';
+export { PermanentError } from './permanent-error.ts';
+export type * from './types/index.ts';
 
 /**
  * Opens a named job queue in `store`.

@@ -7,12 +7,12 @@
  * progress of an active job is read from a separate key.
  */
 
-import { tryOrUndefined } from '../../base/errors.js';
-import { type Filled, invalidValue } from '../../base/options/options.js';
-import type { JobStore, StoredJob } from './job-store.js';
-import { priorityIn, timeIn } from './keys.js';
-import type { Packed } from './records.js';
-import type { JobInfo, JobPage, JobState, PageOptions } from './types/index.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { type Filled, invalidValue } from '../../base/options/options.ts';
+import type { JobStore, StoredJob } from './job-store.ts';
+import { priorityIn, timeIn } from './keys.ts';
+import type { Packed } from './records.ts';
+import type { JobInfo, JobPage, JobState, PageOptions } from './types/index.ts';
 
 /**
  * The prefix of a cursor that points into the blocked jobs, which are listed after the waiting

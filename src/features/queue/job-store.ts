@@ -10,10 +10,10 @@
  * the job with its id was running.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.js';
-import type { Store, StoreEntry, Value } from '../../api/store.js';
-import type { StoreTraits } from '../shared/traits.js';
-import { Counters } from './counters.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import type { Store, StoreEntry, Value } from '../../api/store.ts';
+import type { StoreTraits } from '../shared/traits.ts';
+import { Counters } from './counters.ts';
 import {
   candidatePathsOf,
   generatedId,
@@ -22,11 +22,11 @@ import {
   prefixOf,
   successorPath,
   workerPath,
-} from './keys.js';
-import { type QueueLimits, queueLimits } from './limits.js';
-import { type JobRecord, RecordCodec } from './records.js';
-import { keepsId } from './succession.js';
-import type { JobCounts } from './types/index.js';
+} from './keys.ts';
+import { type QueueLimits, queueLimits } from './limits.ts';
+import { type JobRecord, RecordCodec } from './records.ts';
+import { keepsId } from './succession.ts';
+import type { JobCounts } from './types/index.ts';
 
 /**
  * A key with the revision at which it was read, for use as a commit condition. An absent key has

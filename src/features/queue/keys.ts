@@ -43,9 +43,9 @@
  */
 
 import { createHash } from 'node:crypto';
-import { reservedPrefixes } from '../../protocol/reserved-keys.js';
-import { escapedName } from '../shared/arguments.js';
-import type { JobState } from './types/index.js';
+import { reservedPrefixes } from '../../protocol/reserved-keys.ts';
+import { escapedName } from '../shared/arguments.ts';
+import type { JobState } from './types/index.ts';
 
 /** The prefix of all keys of all queues. */
 export const featurePrefix: string = reservedPrefixes.queue;

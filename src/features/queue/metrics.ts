@@ -4,17 +4,17 @@
  * `listQueues`, `queuePrometheus`, the CLI and the dashboard.
  */
 
-import type { Store } from '../../api/store.js';
-import { formatMetricFamily, quoted } from '../../status/prometheus-text.js';
-import { nowMs } from '../shared/ambient.js';
-import { namesBelow } from '../shared/names.js';
-import { traitsOf } from '../shared/traits.js';
-import { isFollower } from './groups/fairness.js';
-import { JobStore, type StoredJob } from './job-store.js';
-import { isSuccessor, locationOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
-import { queueLimits } from './limits.js';
-import type { JobRecord } from './records.js';
-import type { QueueMetrics } from './types/index.js';
+import type { Store } from '../../api/store.ts';
+import { formatMetricFamily, quoted } from '../../status/prometheus-text.ts';
+import { nowMs } from '../shared/ambient.ts';
+import { namesBelow } from '../shared/names.ts';
+import { traitsOf } from '../shared/traits.ts';
+import { isFollower } from './groups/fairness.ts';
+import { JobStore, type StoredJob } from './job-store.ts';
+import { isSuccessor, locationOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.ts';
+import { queueLimits } from './limits.ts';
+import type { JobRecord } from './records.ts';
+import type { QueueMetrics } from './types/index.ts';
 
 /** Limits on the requests and bytes that the search for the oldest due job spends on each state. */
 const requestsMax = 200;

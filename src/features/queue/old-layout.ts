@@ -6,10 +6,10 @@
  * deleted by the commit that finishes the job. Release 0.4.0 did not know about groups, so it may
  * have left a group marked busy.
  */
-import type { StoreEntry } from '../../api/store.js';
-import { departureCounterOf } from './counters.js';
-import { freeGroupIfUnheld } from './groups/grace.js';
-import type { JobStore } from './job-store.js';
+import type { StoreEntry } from '../../api/store.ts';
+import { departureCounterOf } from './counters.ts';
+import { freeGroupIfUnheld } from './groups/grace.ts';
+import type { JobStore } from './job-store.ts';
 
 /**
  * Frees the groups whose job was finished by a 0.4.0 worker.

@@ -3,15 +3,15 @@
  * Unlike the public function, `queueOf` also takes the queue's internal limits, so that tests can
  * shrink them.
  */
-import type { Store } from '../../api/store.js';
-import { checkOption, checkOptions } from '../../base/options/options.js';
-import { checkStore, nameOption } from '../shared/arguments.js';
-import { JobStore } from './job-store.js';
-import type { QueueLimits } from './limits.js';
-import { queueOptions } from './options.js';
-import { StoreQueue } from './queue.js';
-import { observer } from './simulation-hooks.js';
-import type { Queue, QueueOptions } from './types/index.js';
+import type { Store } from '../../api/store.ts';
+import { checkOption, checkOptions } from '../../base/options/options.ts';
+import { checkStore, nameOption } from '../shared/arguments.ts';
+import { JobStore } from './job-store.ts';
+import type { QueueLimits } from './limits.ts';
+import { queueOptions } from './options.ts';
+import { StoreQueue } from './queue.ts';
+import { observer } from './simulation-hooks.ts';
+import type { Queue, QueueOptions } from './types/index.ts';
 
 /**
  * The methods that a simulation (`simulate`) reports as calls: all except `work`, which is

@@ -5,8 +5,8 @@
  * `types/` explains what the options mean.
  */
 
-import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
-import type { Transaction, Value } from '../../api/store.js';
+import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.ts';
+import type { Transaction, Value } from '../../api/store.ts';
 import {
   abortSignal,
   checkOption,
@@ -21,16 +21,16 @@ import {
   optionError,
   protective,
   text,
-} from '../../base/options/options.js';
+} from '../../base/options/options.ts';
 import {
   type CheckedChange,
   callOptions,
   changeOptions,
   shortText,
   txOption,
-} from '../shared/arguments.js';
-import { priorityMax } from './keys.js';
-import type { JobState, QueueOptions, WorkLimits } from './types/index.js';
+} from '../shared/arguments.ts';
+import { priorityMax } from './keys.ts';
+import type { JobState, QueueOptions, WorkLimits } from './types/index.ts';
 
 export interface CheckedJob {
   readonly priority: number;

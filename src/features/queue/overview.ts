@@ -2,14 +2,14 @@
  * Read-only summaries of a job queue for the dashboard and the `balsa queue` command: its metrics
  * and settings, its live workers and its schedules.
  */
-import type { Store } from '../../api/store.js';
-import { traitsOf } from '../shared/traits.js';
-import { JobStore } from './job-store.js';
-import { schedulePath } from './keys.js';
-import { metricsOf } from './metrics.js';
-import { readRules } from './rules.js';
-import { scheduleInfoOf, scheduleOf } from './schedules.js';
-import type { QueueMetrics, ScheduleInfo, WorkLimits } from './types/index.js';
+import type { Store } from '../../api/store.ts';
+import { traitsOf } from '../shared/traits.ts';
+import { JobStore } from './job-store.ts';
+import { schedulePath } from './keys.ts';
+import { metricsOf } from './metrics.ts';
+import { readRules } from './rules.ts';
+import { scheduleInfoOf, scheduleOf } from './schedules.ts';
+import type { QueueMetrics, ScheduleInfo, WorkLimits } from './types/index.ts';
 
 export interface QueueOverview extends QueueMetrics {
   readonly name: string;

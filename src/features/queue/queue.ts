@@ -11,11 +11,11 @@
  * while the job with its id was running.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.js';
-import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
-import type { Value } from '../../api/store.js';
-import { orRejected } from '../../api/store-errors.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.ts';
+import type { Value } from '../../api/store.ts';
+import { orRejected } from '../../api/store-errors.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
 import {
   anyList,
   callback,
@@ -23,32 +23,32 @@ import {
   describe,
   group,
   optionError,
-} from '../../base/options/options.js';
-import { unscoped } from '../../base/runtime/scope.js';
-import { nowMs } from '../shared/ambient.js';
+} from '../../base/options/options.ts';
+import { unscoped } from '../../base/runtime/scope.ts';
+import { nowMs } from '../shared/ambient.ts';
 import {
   type CheckedChange,
   checkCallOptions,
   checkChangeOptions,
   nameOption,
-} from '../shared/arguments.js';
-import { withinTransaction, withoutTransaction } from '../shared/transactions.js';
-import { Adder, type NewJob } from './adder.js';
-import { retried } from './changes.js';
-import { type Decide, edit, editWithin, removalsOf } from './edits.js';
-import { checkCursor, jobInfo, jobPage, stateOf } from './job-info.js';
-import type { JobStore, StoredJob } from './job-store.js';
-import { isPending, workerPath } from './keys.js';
-import type { FailedJobLimits } from './maintenance/trimming.js';
-import { metricsOf } from './metrics.js';
-import * as tables from './options.js';
-import { Replacer } from './replacer.js';
-import { resultOf, waitForFinishedJob } from './results.js';
-import { changeRules, readRules } from './rules.js';
-import { deleteSchedule, readSchedules, saveSchedule, scheduleInfoOf } from './schedules.js';
-import { keepsId } from './succession.js';
-import type * as api from './types/index.js';
-import { QueueWorker } from './worker/worker.js';
+} from '../shared/arguments.ts';
+import { withinTransaction, withoutTransaction } from '../shared/transactions.ts';
+import { Adder, type NewJob } from './adder.ts';
+import { retried } from './changes.ts';
+import { type Decide, edit, editWithin, removalsOf } from './edits.ts';
+import { checkCursor, jobInfo, jobPage, stateOf } from './job-info.ts';
+import type { JobStore, StoredJob } from './job-store.ts';
+import { isPending, workerPath } from './keys.ts';
+import type { FailedJobLimits } from './maintenance/trimming.ts';
+import { metricsOf } from './metrics.ts';
+import * as tables from './options.ts';
+import { Replacer } from './replacer.ts';
+import { resultOf, waitForFinishedJob } from './results.ts';
+import { changeRules, readRules } from './rules.ts';
+import { deleteSchedule, readSchedules, saveSchedule, scheduleInfoOf } from './schedules.ts';
+import { keepsId } from './succession.ts';
+import type * as api from './types/index.ts';
+import { QueueWorker } from './worker/worker.ts';
 
 const optionsOf = {
   add: group(tables.addOptions, {}),

@@ -7,16 +7,16 @@
  * separately inside the record, so the queue can move a job without decoding them. This file also
  * converts thrown values to the stored `JobError`.
  */
-import type { Codec } from '../../api/codec.js';
-import type { Value } from '../../api/store.js';
-import { isRaftError, RaftError, tryOrUndefined } from '../../base/errors.js';
-import { inspectText } from '../../base/print/inspect-text.js';
-import { plainBytesOf } from '../../protocol/bytes.js';
-import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.js';
-import { encodeWithToJson } from '../shared/to-json.js';
-import type { StoreTraits } from '../shared/traits.js';
-import type { CheckedJob } from './options.js';
-import type { JobError } from './types/index.js';
+import type { Codec } from '../../api/codec.ts';
+import type { Value } from '../../api/store.ts';
+import { isRaftError, RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { inspectText } from '../../base/print/inspect-text.ts';
+import { plainBytesOf } from '../../protocol/bytes.ts';
+import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.ts';
+import { encodeWithToJson } from '../shared/to-json.ts';
+import type { StoreTraits } from '../shared/traits.ts';
+import type { CheckedJob } from './options.ts';
+import type { JobError } from './types/index.ts';
 
 /**
  * A user value that is encoded separately from its record. Only code that needs the value pays for

@@ -7,13 +7,13 @@
  * last one is written, and they all settle together.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.js';
-import type { Transaction } from '../../api/store.js';
-import { failureOf, type Settle, settledBy } from '../../api/write-outcome.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { Adder, NewJob } from './adder.js';
-import { commitEdit, type Decide, editWithin, removalsOf } from './edits.js';
-import type { JobStore } from './job-store.js';
+import type { Call } from '../../api/bounds/bounded-call.ts';
+import type { Transaction } from '../../api/store.ts';
+import { failureOf, type Settle, settledBy } from '../../api/write-outcome.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { Adder, NewJob } from './adder.ts';
+import { commitEdit, type Decide, editWithin, removalsOf } from './edits.ts';
+import type { JobStore } from './job-store.ts';
 
 interface Waiting {
   readonly job: NewJob;

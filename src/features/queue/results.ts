@@ -7,14 +7,14 @@
  * returns, so in that case the wait continues until the worker stores the result or dies.
  */
 
-import type { Value } from '../../api/store.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { keepAlive } from '../shared/ambient.js';
-import type { JobStore, StoredJob } from './job-store.js';
-import { isSuccessor, successorPath, workerPath } from './keys.js';
-import { type JobRecord, jobErrorOf, shortenError, without } from './records.js';
-import { currentRevision } from './simulation-hooks.js';
-import type { JobError } from './types/index.js';
+import type { Value } from '../../api/store.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { keepAlive } from '../shared/ambient.ts';
+import type { JobStore, StoredJob } from './job-store.ts';
+import { isSuccessor, successorPath, workerPath } from './keys.ts';
+import { type JobRecord, jobErrorOf, shortenError, without } from './records.ts';
+import { currentRevision } from './simulation-hooks.ts';
+import type { JobError } from './types/index.ts';
 
 /** Space for the field names `result` and `worker`, and for a worker's name. */
 const fieldBytes = 64;

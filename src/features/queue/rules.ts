@@ -7,10 +7,10 @@
  * to be unchanged, so the commit fails if the worker's copy of the rules is outdated.
  */
 
-import { reserve } from './changes.js';
-import type { Check, JobStore, WorkerRecord } from './job-store.js';
-import { fencePath, rulesKeyOf, startsCopyKeyOf } from './keys.js';
-import type { WorkLimits } from './types/index.js';
+import { reserve } from './changes.ts';
+import type { Check, JobStore, WorkerRecord } from './job-store.ts';
+import { fencePath, rulesKeyOf, startsCopyKeyOf } from './keys.ts';
+import type { WorkLimits } from './types/index.ts';
 
 export interface Rules extends WorkLimits {
   readonly isPaused?: true;

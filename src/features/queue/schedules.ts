@@ -8,24 +8,24 @@
  */
 
 import { Cron } from 'croner';
-import type { StoreEntry } from '../../api/store.js';
-import { tryOrUndefined } from '../../base/errors.js';
+import type { StoreEntry } from '../../api/store.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
 import {
   checkOption,
   describe,
   invalidValue,
   optionError,
   text,
-} from '../../base/options/options.js';
-import { nowMs } from '../shared/ambient.js';
-import type { Adder } from './adder.js';
-import { CommitCapacity } from './changes.js';
-import type { JobStore } from './job-store.js';
-import { hasEnded, schedulePath } from './keys.js';
-import { type CheckedSchedule, timeZoneOption } from './options.js';
-import { type JobBody, recordOverheadBytes } from './records.js';
-import type { ScheduleInfo } from './types/index.js';
-import { JobWriter } from './writer.js';
+} from '../../base/options/options.ts';
+import { nowMs } from '../shared/ambient.ts';
+import type { Adder } from './adder.ts';
+import { CommitCapacity } from './changes.ts';
+import type { JobStore } from './job-store.ts';
+import { hasEnded, schedulePath } from './keys.ts';
+import { type CheckedSchedule, timeZoneOption } from './options.ts';
+import { type JobBody, recordOverheadBytes } from './records.ts';
+import type { ScheduleInfo } from './types/index.ts';
+import { JobWriter } from './writer.ts';
 
 interface Pattern {
   readonly cron: string;

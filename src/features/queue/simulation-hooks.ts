@@ -8,12 +8,12 @@
  * attempt.
  */
 
-import { outcomeClaimedBy } from '../../api/write-outcome.js';
-import { tryOrUndefined } from '../../base/errors.js';
-import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.js';
-import type { JobStore, StoredJob } from './job-store.js';
-import { featurePrefix, type StoredState } from './keys.js';
-import type { JobRecord } from './records.js';
+import { outcomeClaimedBy } from '../../api/write-outcome.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.ts';
+import type { JobStore, StoredJob } from './job-store.ts';
+import { featurePrefix, type StoredState } from './keys.ts';
+import type { JobRecord } from './records.ts';
 
 /** The part of a `Change` that is reported to the simulator. */
 interface Move {

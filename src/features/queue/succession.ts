@@ -9,8 +9,8 @@
  * successor, but a commit that would be too large omits that check (`api/optional-access.ts`). The
  * third job is not replaced: it runs first, with all its attempts, and the successor waits for it.
  */
-import { isPending, type JobLocation } from './keys.js';
-import type { JobRecord } from './records.js';
+import { isPending, type JobLocation } from './keys.ts';
+import type { JobRecord } from './records.ts';
 
 type LocatedJob = JobLocation & { readonly record: JobRecord };
 

@@ -14,10 +14,10 @@
  *   that is, moved to `waiting/`.
  */
 
-import type { ExpiryOptions, Transaction, Value } from '../../api/store.js';
-import { nowMs } from '../shared/ambient.js';
-import { arrivalCounterOf, type CountedState, departureCounterOf } from './counters.js';
-import type { JobStore, StoredJob } from './job-store.js';
+import type { ExpiryOptions, Transaction, Value } from '../../api/store.ts';
+import { nowMs } from '../shared/ambient.ts';
+import { arrivalCounterOf, type CountedState, departureCounterOf } from './counters.ts';
+import type { JobStore, StoredJob } from './job-store.ts';
 import {
   blockedPathOf,
   fencePath,
@@ -30,8 +30,8 @@ import {
   successorPath,
   successorSection,
   timePart,
-} from './keys.js';
-import { hasBegun, isRetried, type JobRecord } from './records.js';
+} from './keys.ts';
+import { hasBegun, isRetried, type JobRecord } from './records.ts';
 
 /** The state and record that a job changes to. */
 export interface Target {

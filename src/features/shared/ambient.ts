@@ -12,7 +12,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import timers from 'node:timers';
-import { mainProcess, unfaked } from '../../base/time/real-timers.js';
+import { mainProcess, unfaked } from '../../base/time/real-timers.ts';
 
 export type Cancel = () => void;
 

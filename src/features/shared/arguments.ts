@@ -4,9 +4,9 @@
  * arguments throw an error that says what was expected.
  */
 
-import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
-import type { Store, Transaction } from '../../api/store.js';
-import { reportedInfoOf } from '../../api/write-limits.js';
+import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.ts';
+import type { Store, Transaction } from '../../api/store.ts';
+import { reportedInfoOf } from '../../api/write-limits.ts';
 import {
   abortSignal,
   checkOption,
@@ -18,8 +18,8 @@ import {
   optional,
   optionError,
   protective,
-} from '../../base/options/options.js';
-import { type StoreTraits, traitsOf } from './traits.js';
+} from '../../base/options/options.ts';
+import { type StoreTraits, traitsOf } from './traits.ts';
 
 export interface CheckedChange extends Required<CallLimitOptions> {
   readonly tx: Transaction | undefined;

@@ -3,8 +3,8 @@
  * names are derived from their keys, which have the form `ROOT/NAME/…`. The scan skips from one
  * name to the next instead of reading every key.
  */
-import type { Store } from '../../api/store.js';
-import { escapedName } from './arguments.js';
+import type { Store } from '../../api/store.ts';
+import { escapedName } from './arguments.ts';
 
 /**
  * Sorts after every key of an instance, because the part after `NAME/` always begins with a letter.

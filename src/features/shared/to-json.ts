@@ -7,23 +7,23 @@
  * keeps the built-in types that the codec can store, such as `Date`, `URL`, `Map` and `Buffer`.
  */
 import { isProxy } from 'node:util/types';
-import type { Value } from '../../api/store.js';
-import { isRaftError, tryOrUndefined } from '../../base/errors.js';
-import { isPlain } from '../../base/options/fields.js';
-import { keysOfArray } from '../../protocol/encoding/array-keys.js';
-import { levelsMax } from '../../protocol/encoding/byte-reader.js';
-import { kindOf, type ObjectKind } from '../../protocol/encoding/kind.js';
-import { errorOf, setHidden, setProperty } from '../../protocol/encoding/parts.js';
-import { errorNames } from '../../protocol/encoding/structured-format.js';
-import { dataFieldsOf, hiddenFieldsOf } from '../../protocol/encoding/structured-writer.js';
-import { customToJsonOf, rejectInstance, toJsonAdvice } from '../../protocol/encoding/supported.js';
+import type { Value } from '../../api/store.ts';
+import { isRaftError, tryOrUndefined } from '../../base/errors.ts';
+import { isPlain } from '../../base/options/fields.ts';
+import { keysOfArray } from '../../protocol/encoding/array-keys.ts';
+import { levelsMax } from '../../protocol/encoding/byte-reader.ts';
+import { kindOf, type ObjectKind } from '../../protocol/encoding/kind.ts';
+import { errorOf, setHidden, setProperty } from '../../protocol/encoding/parts.ts';
+import { errorNames } from '../../protocol/encoding/structured-format.ts';
+import { dataFieldsOf, hiddenFieldsOf } from '../../protocol/encoding/structured-writer.ts';
+import { customToJsonOf, rejectInstance, toJsonAdvice } from '../../protocol/encoding/supported.ts';
 import {
   checkValueSize,
   mapKey,
   notCloneable,
   type PathStep,
-} from '../../protocol/encoding/value-errors.js';
-import { valueToBytes } from '../../protocol/value.js';
+} from '../../protocol/encoding/value-errors.ts';
+import { valueToBytes } from '../../protocol/value.ts';
 
 /**
  * Returns a copy of `value` in which each object with a custom `toJSON` is replaced by the result

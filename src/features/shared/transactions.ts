@@ -5,13 +5,13 @@
  * it may serve other callers too.
  */
 
-import { refuseInTransaction, transactionOn } from '../../api/call-context.js';
-import { orRejected } from '../../api/store-errors.js';
-import type { PendingCalls } from '../../api/transactions/pending-calls.js';
-import { reportedInfoOf } from '../../api/write-limits.js';
-import { tryOrUndefined } from '../../base/errors.js';
-import { unscoped } from '../../base/runtime/scope.js';
-import type { StoreTraits } from './traits.js';
+import { refuseInTransaction, transactionOn } from '../../api/call-context.ts';
+import { orRejected } from '../../api/store-errors.ts';
+import type { PendingCalls } from '../../api/transactions/pending-calls.ts';
+import { reportedInfoOf } from '../../api/write-limits.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { unscoped } from '../../base/runtime/scope.ts';
+import type { StoreTraits } from './traits.ts';
 
 /** Makes a call whose unvalidated `options` may have a `tx`. */
 export function withinTransaction<T>(

@@ -11,7 +11,7 @@
  * search.
  */
 
-import { RaftError } from '../../base/errors.js';
+import { RaftError } from '../../base/errors.ts';
 import {
   anyList,
   checkOption,
@@ -21,15 +21,15 @@ import {
   type Filled,
   type Option,
   type OptionTable,
-} from '../../base/options/options.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.js';
-import type { Nanoseconds } from './event.js';
-import { memoryGauge, searchBytesMax } from './memory-limit.js';
-import { type Call, inputFormats, type Model } from './model.js';
-import { compareTimes } from './operation.js';
-import { annotations, findOther, unknownFieldAdvice } from './operation-fields.js';
-import { type Exhausted, type SearchSpace, search, type Verdict } from './search.js';
+} from '../../base/options/options.ts';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.ts';
+import type { Nanoseconds } from './event.ts';
+import { memoryGauge, searchBytesMax } from './memory-limit.ts';
+import { type Call, inputFormats, type Model } from './model.ts';
+import { compareTimes } from './operation.ts';
+import { annotations, findOther, unknownFieldAdvice } from './operation-fields.ts';
+import { type Exhausted, type SearchSpace, search, type Verdict } from './search.ts';
 
 /** Limits on the time and memory that a linearizability check may use. */
 export interface CheckOptions {

@@ -9,14 +9,14 @@
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
-import { withoutPreloads } from '../../actor/supervisor/preloads.js';
-import { newThread } from '../../base/runtime/new-thread.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { systemClock } from '../../base/time/clock.js';
-import { builtFile, embeddedText } from '../../built-file.js';
-import type { CheckTask } from './check-task.js';
-import { searchBytesMax } from './memory-limit.js';
-import type { PartResult } from './part.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
+import { newThread } from '../../base/runtime/new-thread.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { builtFile, embeddedText } from '../../built-file.ts';
+import type { CheckTask } from './check-task.ts';
+import { searchBytesMax } from './memory-limit.ts';
+import type { PartResult } from './part.ts';
 
 /** The worker's embedded source code. Defined by the package build (`build/embedded.js`). */
 declare const CHECK_THREAD: string | undefined;

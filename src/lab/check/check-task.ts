@@ -3,9 +3,9 @@
  * checks one independent part of a history, either one key or the whole store, with no limit on
  * search steps. The task and its result are plain data, so they can be sent between threads.
  */
-import { systemClock } from '../../base/time/clock.js';
-import { memoryGauge } from './memory-limit.js';
-import { checkPart, type PartProblem, type PartResult } from './part.js';
+import { systemClock } from '../../base/time/clock.ts';
+import { memoryGauge } from './memory-limit.ts';
+import { checkPart, type PartProblem, type PartResult } from './part.ts';
 
 export interface CheckTask {
   readonly problem: PartProblem;

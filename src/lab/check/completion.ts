@@ -4,17 +4,17 @@
  * invocation, and must not report a result that the checker would skip, because an incorrect
  * history could then pass. `operation.ts` calls this for each pair of events.
  */
-import { firstDifference } from '../text/typography.js';
+import { firstDifference } from '../text/typography.ts';
 import {
   formatValue,
   type HistoryEvent,
   invalidHistory,
   precondition,
   strayFieldError,
-} from './event.js';
-import type { SeenStep } from './fields.js';
-import { canonicalJson, type Json } from './json.js';
-import { argumentsOf, findInEntries, isOutcome, type StrayField } from './operation-fields.js';
+} from './event.ts';
+import type { SeenStep } from './fields.ts';
+import { canonicalJson, type Json } from './json.ts';
+import { argumentsOf, findInEntries, isOutcome, type StrayField } from './operation-fields.ts';
 
 type Fields = { readonly [name: string]: Json | undefined };
 

@@ -12,8 +12,8 @@
  *
  * Operations are identified by their index, from 0.
  */
-import type { Nanoseconds } from './event.js';
-import { compareTimes } from './operation.js';
+import type { Nanoseconds } from './event.ts';
+import { compareTimes } from './operation.ts';
 
 /** When an operation was invoked and returned. Without a return, it stays open forever. */
 export interface Span {

@@ -16,19 +16,19 @@
  * - `info`, or no completion: it may take effect at any later time, or never.
  */
 
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { describe, nameAdvice } from '../../base/options/options.js';
-import { jsonText } from '../../base/print/json-text.js';
-import { withoutStrings } from '../text/scanning.js';
-import { lookalikeIn } from '../text/typography.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { describe, nameAdvice } from '../../base/options/options.ts';
+import { jsonText } from '../../base/print/json-text.ts';
+import { withoutStrings } from '../text/scanning.ts';
+import { lookalikeIn } from '../text/typography.ts';
 import {
   findInvalidField,
   type OperationName,
   operationNames,
   type StoreFields,
-} from './fields.js';
-import { findDuplicateField, formatJson, type Json, parseJson } from './json.js';
-import { findStrayField, type StrayField } from './operation-fields.js';
+} from './fields.ts';
+import { findDuplicateField, formatJson, type Json, parseJson } from './json.ts';
+import { findStrayField, type StrayField } from './operation-fields.ts';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
 /**

@@ -14,10 +14,10 @@
  * A successful write that was invoked after that moment is a violation, which `findLateWrite`
  * detects without a search.
  */
-import type { Nanoseconds } from './event.js';
-import { fullLabelOf, locationOf } from './label.js';
-import { compareTimes, type Operation } from './operation.js';
-import { byCompletion, type Contradiction, type SearchOperations } from './retries.js';
+import type { Nanoseconds } from './event.ts';
+import { fullLabelOf, locationOf } from './label.ts';
+import { compareTimes, type Operation } from './operation.ts';
+import { byCompletion, type Contradiction, type SearchOperations } from './retries.ts';
 
 /**
  * Rewrites the operations for the search. A fenced write is dropped if it was invoked after its

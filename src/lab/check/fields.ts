@@ -6,7 +6,7 @@
  * The fields are named as in the `Store` API. The `Seen…` types describe data as a client sent or
  * observed it. A field that is null counts as missing.
  */
-import type { Json } from './json.js';
+import type { Json } from './json.ts';
 
 export const operationNames = [
   'get',

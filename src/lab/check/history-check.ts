@@ -25,15 +25,15 @@ import {
   type Omissible,
   type OptionTable,
   optional,
-} from '../../base/options/options.js';
-import { systemClock } from '../../base/time/clock.js';
-import { type CheckLimits, checkLimitOptions } from './call-check.js';
-import { checkInThreads, type PoolOptions } from './check-pool.js';
-import type { CheckTask } from './check-task.js';
-import { memoryGauge, searchBytesMax } from './memory-limit.js';
-import { hasKnownOutcome, type Operation } from './operation.js';
-import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
-import type { Exhausted, Verdict } from './search.js';
+} from '../../base/options/options.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { type CheckLimits, checkLimitOptions } from './call-check.ts';
+import { checkInThreads, type PoolOptions } from './check-pool.ts';
+import type { CheckTask } from './check-task.ts';
+import { memoryGauge, searchBytesMax } from './memory-limit.ts';
+import { hasKnownOutcome, type Operation } from './operation.ts';
+import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.ts';
+import type { Exhausted, Verdict } from './search.ts';
 
 /** Options for `checkHistory`, which limit the time, memory and threads that it may use. */
 export interface HistoryCheckOptions extends Omissible<CheckLimits> {

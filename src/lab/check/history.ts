@@ -3,11 +3,11 @@
  * completions of client operations. The bytes are decoded into lines, parsed into events in an
  * automatically detected format, and paired into operations.
  */
-import { invalidValue } from '../../base/options/options.js';
-import { LineReader, TextError } from '../text/line-reader.js';
-import { invalidHistory } from './event.js';
-import { EventReader } from './formats/event-reader.js';
-import { type Operation, pairEvents } from './operation.js';
+import { invalidValue } from '../../base/options/options.ts';
+import { LineReader, TextError } from '../text/line-reader.ts';
+import { invalidHistory } from './event.ts';
+import { EventReader } from './formats/event-reader.ts';
+import { type Operation, pairEvents } from './operation.ts';
 
 /**
  * Parses a recorded history of client calls into the operations that `checkHistory` takes.

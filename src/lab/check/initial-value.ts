@@ -4,8 +4,8 @@
  * inserted before the first real operation.
  */
 
-import type { Json } from './json.js';
-import { compareTimes, hasKnownOutcome, type Operation, pairEvents } from './operation.js';
+import type { Json } from './json.ts';
+import { compareTimes, hasKnownOutcome, type Operation, pairEvents } from './operation.ts';
 
 /** Prepends a successful set of `value` for each key. The synthetic sets have line number 0. */
 export function withInitialValue(operations: readonly Operation[], value: Json): Operation[] {

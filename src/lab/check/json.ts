@@ -6,8 +6,8 @@
  * timestamps in nanoseconds since 1970. Such integers are parsed as `bigint` here. A number with an
  * exponent or a fraction that is too large for a double would become infinite, so it is rejected.
  */
-import { RaftError } from '../../base/errors.js';
-import { mapOutsideStrings, splitAtStrings, withoutStrings } from '../text/scanning.js';
+import { RaftError } from '../../base/errors.ts';
+import { mapOutsideStrings, splitAtStrings, withoutStrings } from '../text/scanning.ts';
 
 /**
  * A JSON value, such as an argument or result in a recorded history of client calls. Integers

@@ -2,9 +2,9 @@
  * Formats the operations of a history as short human-readable labels, such as `get "x" = 1`. The
  * linearizability checker uses them in its explanations and in its HTML view.
  */
-import { formatValue } from './event.js';
-import { isRead, type SeenStep } from './fields.js';
-import type { Operation } from './operation.js';
+import { formatValue } from './event.ts';
+import { isRead, type SeenStep } from './fields.ts';
+import type { Operation } from './operation.ts';
 
 /** Labels an operation without its key, for a view of one key: `cas 1 → 2`, `get = "a"`. */
 export function labelOf(operation: Operation): string {

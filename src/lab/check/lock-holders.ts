@@ -8,8 +8,8 @@
  * must also come from the client that made that call. Any client may use a token to fence a write.
  * If the history has no call of the lock at all, `fences.ts` can only compare the writes' tokens.
  */
-import { fullLabelOf, locationOf } from './label.js';
-import type { Operation } from './operation.js';
+import { fullLabelOf, locationOf } from './label.ts';
+import type { Operation } from './operation.ts';
 
 /** Returns the calls that cannot have taken effect with their token, each with the reason. */
 export function tokenMisuses(operations: readonly Operation[]): Map<Operation, string> {

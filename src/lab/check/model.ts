@@ -8,8 +8,8 @@
  * produces a given output, or that this output is impossible.
  */
 
-import type { Nanoseconds, RegisterName } from './event.js';
-import { canonicalJson, type Json } from './json.js';
+import type { Nanoseconds, RegisterName } from './event.ts';
+import { canonicalJson, type Json } from './json.ts';
 
 /**
  * A description of how an object, such as a register, behaves when it is called sequentially. The

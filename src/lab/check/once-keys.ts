@@ -9,9 +9,9 @@
  * A call that was not applied leaves the key free for the next call, and so does a transaction
  * whose check fails. In this respect, idempotency keys differ from named writes (`retries.ts`).
  */
-import { keyUsed, precondition } from './event.js';
-import { fullLabelOf, locationOf } from './label.js';
-import { compareTimes, type Operation, requestOf } from './operation.js';
+import { keyUsed, precondition } from './event.ts';
+import { fullLabelOf, locationOf } from './label.ts';
+import { compareTimes, type Operation, requestOf } from './operation.ts';
 import {
   byCompletion,
   type Contradiction,
@@ -19,7 +19,7 @@ import {
   mergeAttempts,
   type SearchOperations,
   wasEvaluated,
-} from './retries.js';
+} from './retries.ts';
 
 /**
  * Merges the calls that share an idempotency key into one operation, so that a write that was

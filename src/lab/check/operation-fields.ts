@@ -6,9 +6,9 @@
  * incorrect history pass. Every field is therefore either part of the model, or an annotation that
  * cannot affect the verdict, or rejected by name.
  */
-import { suggestion } from '../../base/options/similar-names.js';
-import { conditionsOfStep, isRead, isRecord, type OperationName, type SeenStep } from './fields.js';
-import type { Json } from './json.js';
+import { suggestion } from '../../base/options/similar-names.ts';
+import { conditionsOfStep, isRead, isRecord, type OperationName, type SeenStep } from './fields.ts';
+import type { Json } from './json.ts';
 
 type Fields = { readonly [name: string]: Json | undefined };
 

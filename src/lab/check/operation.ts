@@ -6,8 +6,8 @@
  * Events are ordered by their timestamps, and line order only breaks ties. The files of several
  * recorders can therefore be concatenated in any order.
  */
-import { anyList, checkOption } from '../../base/options/options.js';
-import { checkCompletion } from './completion.js';
+import { anyList, checkOption } from '../../base/options/options.ts';
+import { checkCompletion } from './completion.ts';
 import {
   formatValue,
   type HistoryEvent,
@@ -15,10 +15,10 @@ import {
   type Nanoseconds,
   precondition,
   validateEvent,
-} from './event.js';
-import { conditionsOfStep, type OperationName } from './fields.js';
-import { canonicalJson, type Json } from './json.js';
-import { argumentsOf } from './operation-fields.js';
+} from './event.ts';
+import { conditionsOfStep, type OperationName } from './fields.ts';
+import { canonicalJson, type Json } from './json.ts';
+import { argumentsOf } from './operation-fields.ts';
 
 /**
  * One client call in a recorded history, as returned by `readHistory` and `operationsOf`. It pairs

@@ -8,11 +8,11 @@
  * keys. Each key then goes to `checkRegister`. Otherwise the whole store is a single part, which
  * goes to `checkStore`.
  */
-import { failsWithoutCondition, type Operation } from './operation.js';
-import { checkRegister } from './register/register-check.js';
-import { type RegisterProblem, registerProblem } from './register/register-problem.js';
-import type { Exhausted, SearchLimits, Verdict } from './search.js';
-import { checkStore } from './store/store-check.js';
+import { failsWithoutCondition, type Operation } from './operation.ts';
+import { checkRegister } from './register/register-check.ts';
+import { type RegisterProblem, registerProblem } from './register/register-problem.ts';
+import type { Exhausted, SearchLimits, Verdict } from './search.ts';
+import { checkStore } from './store/store-check.ts';
 
 export interface Part {
   /** The key, or `undefined` if the part is the whole store. */

@@ -14,10 +14,10 @@
  * `info` means that a call's outcome is unknown. A client can resolve it later with `settle()`,
  * whose result is then recorded as the outcome, marked `isSettled`.
  */
-import { precondition } from './event.js';
-import { canonicalJson } from './json.js';
-import { fullLabelOf, locationOf } from './label.js';
-import { compareTimes, type Operation } from './operation.js';
+import { precondition } from './event.ts';
+import { canonicalJson } from './json.ts';
+import { fullLabelOf, locationOf } from './label.ts';
+import { compareTimes, type Operation } from './operation.ts';
 
 /** A violation found without a search: a call that contradicts another call, and why. */
 export interface Contradiction {

@@ -10,7 +10,7 @@
  * The search itself sees only numbers. A `SearchSpace` supplies the semantics: which operations may
  * be placed next, and which state each one leads to.
  */
-import type { Clock } from '../../base/time/clock.js';
+import type { Clock } from '../../base/time/clock.ts';
 
 /**
  * The problem to search. Operations are numbered from 0, starting with the required ones in

@@ -2,8 +2,8 @@
  * Interns the JSON values of a history for the linearizability checker. Each distinct value gets a
  * small integer, so that the search can compare numbers instead of JSON.
  */
-import { invalidHistory } from './event.js';
-import { canonicalJson, type Json } from './json.js';
+import { invalidHistory } from './event.ts';
+import { canonicalJson, type Json } from './json.ts';
 
 /** The number that represents a missing value (null or undefined). */
 export const absent = 0;

@@ -3,11 +3,11 @@
  * simulator chistributed) on a new cluster, and captures everything that it prints. Each task runs
  * in its own worker thread.
  */
-import type { ConfigurationSource } from './configuration.js';
-import type { ChiOutput } from './printer.js';
-import { type RunScriptResult, runScript } from './run-script.js';
-import { SimulatedRuntime } from './simulated.js';
-import { ThreadRuntime } from './threads.js';
+import type { ConfigurationSource } from './configuration.ts';
+import type { ChiOutput } from './printer.ts';
+import { type RunScriptResult, runScript } from './run-script.ts';
+import { SimulatedRuntime } from './simulated.ts';
+import { ThreadRuntime } from './threads.ts';
 
 /** Describes one run. Must be structured-cloneable, because it is sent to a worker thread. */
 export interface BatchTask {

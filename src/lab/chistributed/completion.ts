@@ -4,8 +4,8 @@
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { commands } from './commands/commands.js';
-import type { OptionSpec } from './commands/options.js';
+import { commands } from './commands/commands.ts';
+import type { OptionSpec } from './commands/options.ts';
 
 /** The names that are available for completion. `Run` satisfies this interface. */
 export interface Vocabulary {

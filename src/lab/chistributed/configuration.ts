@@ -5,9 +5,9 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import { parse, YAMLParseError } from 'yaml';
-import { RaftError } from '../../base/errors.js';
-import { decodeText, TextError } from '../text/line-reader.js';
-import { lookalikeIn } from '../text/typography.js';
+import { RaftError } from '../../base/errors.ts';
+import { decodeText, TextError } from '../text/line-reader.ts';
+import { lookalikeIn } from '../text/typography.ts';
 
 /** Where a configuration comes from. */
 export interface ConfigurationSource {

@@ -2,8 +2,8 @@
  * Turns cluster events, such as node starts, elections and partitions, into the log lines that
  * `balsa chi` prints with `--verbose` (info level) and `--debug` (debug level).
  */
-import type { ClusterEvent } from '../../status/event.js';
-import type { Printer } from './printer.js';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { Printer } from './printer.ts';
 
 export function logEvent(event: ClusterEvent, printer: Printer): void {
   switch (event.kind) {

@@ -3,14 +3,14 @@
  * prints any error. As in the original chistributed simulator, whose scripts and output balsa
  * reproduces, a failed line does not stop the run.
  */
-import { isRaftError } from '../../base/errors.js';
-import { lookalikeIn } from '../text/typography.js';
-import { type Command, commands, rejectedCommands } from './commands/commands.js';
-import { parseOptions, usageLines } from './commands/options.js';
-import { readLine, splitWords, withoutQuotes } from './line.js';
-import { PythonError } from './python.js';
-import type { Run } from './run.js';
-import type { ScriptLine } from './script.js';
+import { isRaftError } from '../../base/errors.ts';
+import { lookalikeIn } from '../text/typography.ts';
+import { type Command, commands, rejectedCommands } from './commands/commands.ts';
+import { parseOptions, usageLines } from './commands/options.ts';
+import { readLine, splitWords, withoutQuotes } from './line.ts';
+import { PythonError } from './python.ts';
+import type { Run } from './run.ts';
+import type { ScriptLine } from './script.ts';
 
 /** Executes one line. Errors caused by the line are printed, and do not reject the promise. */
 export async function execute(run: Run, { text: raw, where }: ScriptLine): Promise<void> {

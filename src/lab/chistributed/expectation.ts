@@ -11,8 +11,8 @@
  * The sequences of `either` may contain nested blocks, but `any order` may contain only lines. The
  * file is compiled to a nondeterministic automaton, and matching tracks all possible states.
  */
-import { RaftError } from '../../base/errors.js';
-import { nameAdvice } from '../../base/options/options.js';
+import { RaftError } from '../../base/errors.ts';
+import { nameAdvice } from '../../base/options/options.ts';
 
 /**
  * A state of the automaton: a block of lines that may come in any order, a choice between states,

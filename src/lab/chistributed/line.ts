@@ -7,7 +7,7 @@
  * because they would run a program or write a file.
  */
 
-import { PythonError } from './python.js';
+import { PythonError } from './python.ts';
 
 /** A parsed line: a command, or syntax that balsa rejects. */
 export type Line =

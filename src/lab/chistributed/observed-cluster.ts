@@ -4,14 +4,14 @@
  * scripts get from a real cluster on threads: cluster events (for the verbose log) and access to
  * each node's Raft log (for the `logs` command).
  */
-import type { Installed, PartitionOptions } from '../../network/installed.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
-import type { Role } from '../../raft/index.js';
-import { type LogTail, tailOf } from '../../replica/log-tail.js';
-import type { ClusterEvent } from '../../status/event.js';
-import { SimulatedCluster } from '../sim/cluster.js';
-import type { SimNode } from '../sim/node.js';
+import type { Installed, PartitionOptions } from '../../network/installed.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions } from '../../network/rule.ts';
+import type { Role } from '../../raft/index.ts';
+import { type LogTail, tailOf } from '../../replica/log-tail.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import { SimulatedCluster } from '../sim/cluster.ts';
+import type { SimNode } from '../sim/node.ts';
 
 export class ObservedCluster extends SimulatedCluster {
   onEvent: (event: ClusterEvent) => void = () => {};

@@ -6,8 +6,8 @@
  * caller can fail a run that the original would let pass.
  */
 import pc from 'picocolors';
-import type { Clock } from '../../base/time/clock.js';
-import { type Mistake, mistakesMax } from './mistake.js';
+import type { Clock } from '../../base/time/clock.ts';
+import { type Mistake, mistakesMax } from './mistake.ts';
 
 /** An output stream, such as `process.stdout`. */
 export interface ChiOutput {

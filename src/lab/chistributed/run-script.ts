@@ -15,18 +15,18 @@
  * `broker/` is separate: it lets a balsa node run as a process under the original simulator.
  */
 import { setImmediate } from 'node:timers/promises';
-import { isRaftError } from '../../base/errors.js';
-import { checkOption, decimal, optionError } from '../../base/options/options.js';
-import { type Completion, completeLine } from './completion.js';
-import { type ConfigurationSource, readNodes } from './configuration.js';
-import { execute } from './execution.js';
-import type { Mistake } from './mistake.js';
-import { type ChiOutput, type LogLevel, Printer } from './printer.js';
-import { Run } from './run.js';
-import type { Runtime } from './runtime.js';
-import { readScript, type Script } from './script.js';
-import { nodesStarted } from './started-nodes.js';
-import { ThreadRuntime } from './threads.js';
+import { isRaftError } from '../../base/errors.ts';
+import { checkOption, decimal, optionError } from '../../base/options/options.ts';
+import { type Completion, completeLine } from './completion.ts';
+import { type ConfigurationSource, readNodes } from './configuration.ts';
+import { execute } from './execution.ts';
+import type { Mistake } from './mistake.ts';
+import { type ChiOutput, type LogLevel, Printer } from './printer.ts';
+import { Run } from './run.ts';
+import type { Runtime } from './runtime.ts';
+import { readScript, type Script } from './script.ts';
+import { nodesStarted } from './started-nodes.ts';
+import { ThreadRuntime } from './threads.ts';
 
 /** Options for `runScript`. */
 export interface RunScriptOptions {

@@ -7,15 +7,15 @@
  * reproduces.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { sleep } from '../../base/time/clock.js';
-import type { ReleasableFault } from '../faults/nemesis.js';
-import type { ParsedOptions } from './commands/options.js';
-import { ScriptRequests } from './commands/requests.js';
-import type { Printer } from './printer.js';
-import { pythonText } from './python.js';
-import type { OpenCluster, Runtime, ScriptCluster } from './runtime.js';
-import { ScriptLines } from './script.js';
+import { RaftError } from '../../base/errors.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { ReleasableFault } from '../faults/nemesis.ts';
+import type { ParsedOptions } from './commands/options.ts';
+import { ScriptRequests } from './commands/requests.ts';
+import type { Printer } from './printer.ts';
+import { pythonText } from './python.ts';
+import type { OpenCluster, Runtime, ScriptCluster } from './runtime.ts';
+import { ScriptLines } from './script.ts';
 
 /**
  * A node, with the state that the original's message broker would believe it to be in.

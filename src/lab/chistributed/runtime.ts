@@ -4,11 +4,11 @@
  * nodes on worker threads, and `SimulatedRuntime` runs them under virtual time.
  */
 
-import type { Clock } from '../../base/time/clock.js';
-import type { LogTail } from '../../status/status.js';
-import type { ClusterMethods } from '../faults/nemesis.js';
-import type { Printer } from './printer.js';
-import type { JsonValue } from './python.js';
+import type { Clock } from '../../base/time/clock.ts';
+import type { LogTail } from '../../status/status.ts';
+import type { ClusterMethods } from '../faults/nemesis.ts';
+import type { Printer } from './printer.ts';
+import type { JsonValue } from './python.ts';
 
 export interface Runtime {
   /** The clock for all of a script's waits. */

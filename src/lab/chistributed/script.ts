@@ -5,9 +5,9 @@
 import { readFile, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { decodeText, TextError } from '../text/line-reader.js';
-import { splitWords, withoutQuotes } from './line.js';
+import { RaftError } from '../../base/errors.ts';
+import { decodeText, TextError } from '../text/line-reader.ts';
+import { splitWords, withoutQuotes } from './line.ts';
 
 /** A script that has been read into memory. */
 export interface Script {

@@ -8,12 +8,12 @@
  * iteration so that the runner can react. The output therefore depends only on the script and the
  * seed.
  */
-import type { Clock, Timer } from '../../base/time/clock.js';
-import { VirtualTime } from '../sim/virtual-time.js';
-import { logEvent } from './event-log.js';
-import { ObservedCluster } from './observed-cluster.js';
-import type { Printer } from './printer.js';
-import type { OpenCluster, Runtime } from './runtime.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import { VirtualTime } from '../sim/virtual-time.ts';
+import { logEvent } from './event-log.ts';
+import { ObservedCluster } from './observed-cluster.ts';
+import type { Printer } from './printer.ts';
+import type { OpenCluster, Runtime } from './runtime.ts';
 
 export class SimulatedRuntime implements Runtime {
   readonly clock: Clock = {

@@ -4,12 +4,12 @@
  * simulator.
  */
 import { dirname } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { commands } from './commands/commands.js';
-import { parseOptions } from './commands/options.js';
-import { readLine } from './line.js';
-import { PythonError } from './python.js';
-import { loadedFile, readScript, type Script } from './script.js';
+import { RaftError } from '../../base/errors.ts';
+import { commands } from './commands/commands.ts';
+import { parseOptions } from './commands/options.ts';
+import { readLine } from './line.ts';
+import { PythonError } from './python.ts';
+import { loadedFile, readScript, type Script } from './script.ts';
 
 /**
  * Returns the nodes that a script's `start` commands name, in order of first mention.

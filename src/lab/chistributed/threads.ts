@@ -4,12 +4,12 @@
  * requests and injects faults, and its _runtime_ supplies the cluster and the clock.
  */
 
-import { systemClock } from '../../base/time/clock.js';
-import { createCluster } from '../../cluster/create-cluster.js';
-import { resolveOptions } from '../../cluster/options.js';
-import { logEvent } from './event-log.js';
-import type { Printer } from './printer.js';
-import type { OpenCluster, Runtime } from './runtime.js';
+import { systemClock } from '../../base/time/clock.ts';
+import { createCluster } from '../../cluster/create-cluster.ts';
+import { resolveOptions } from '../../cluster/options.ts';
+import { logEvent } from './event-log.ts';
+import type { Printer } from './printer.ts';
+import type { OpenCluster, Runtime } from './runtime.ts';
 
 /** Scripts wait 2 to 5 s for a response, so a slower one would never be printed. */
 const requestTimeoutMs = 2_500;

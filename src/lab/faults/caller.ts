@@ -7,7 +7,7 @@
  * history recorder of `balsa chaos` and the simulator's client processes both use `Caller`, so they
  * classify errors in the same way.
  */
-import { deletion } from '../../api/basic-store.js';
+import { deletion } from '../../api/basic-store.ts';
 import type {
   BasicStore,
   CallOptions,
@@ -19,17 +19,17 @@ import type {
   RevisionChanges,
   Store,
   WriteOptions,
-} from '../../api/store.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import type { Clock } from '../../base/time/clock.js';
-import { keyUsed, noTtl, precondition } from '../check/event.js';
-import { isRead, type SeenEntry } from '../check/fields.js';
-import type { Json } from '../check/json.js';
-import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
-import type { OperationResponse, Request } from './request.js';
-import { type CallbackState, transact } from './transaction.js';
-import { UnknownOutcome } from './unknown-outcome.js';
-import { type CallResult, expiryOf, seenEntry, writeResultOf } from './write-results.js';
+} from '../../api/store.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { keyUsed, noTtl, precondition } from '../check/event.ts';
+import { isRead, type SeenEntry } from '../check/fields.ts';
+import type { Json } from '../check/json.ts';
+import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.ts';
+import type { OperationResponse, Request } from './request.ts';
+import { type CallbackState, transact } from './transaction.ts';
+import { UnknownOutcome } from './unknown-outcome.ts';
+import { type CallResult, expiryOf, seenEntry, writeResultOf } from './write-results.ts';
 
 /**
  * The result of a call. `outcome` is present if it is unknown whether a write took effect, in which

@@ -3,7 +3,7 @@
  * it alongside partitions and crashes. The fault models an operator who tries to add, promote or
  * remove nodes while other faults come and go.
  */
-import type { Selector } from '../../network/selector.js';
+import type { Selector } from '../../network/selector.ts';
 
 /**
  * A membership change that an operator attempts for the duration of the fault. The operator gives

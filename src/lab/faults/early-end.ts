@@ -5,9 +5,9 @@
  * Workloads attach a random `EarlyEnd` to some requests, to check that the store still reports
  * correctly whether an interrupted write took effect.
  */
-import { RaftError } from '../../base/errors.js';
-import type { Prng } from '../../base/prng.js';
-import type { OperationName } from '../check/fields.js';
+import { RaftError } from '../../base/errors.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { OperationName } from '../check/fields.ts';
 
 /**
  * The kind of error that the workload throws or aborts with.

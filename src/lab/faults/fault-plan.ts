@@ -7,15 +7,15 @@
  * `drawNamedFault` to generate single faults.
  */
 
-import { describe, nameAdvice, optionError } from '../../base/options/options.js';
-import { Prng } from '../../base/prng.js';
-import { votersMax } from '../../cluster/membership/plan.js';
-import { cutLinks } from '../../network/partition.js';
-import { resolve } from '../../network/selector.js';
-import { minorityOf } from '../../raft/quorum.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { FaultSpec, PlannedFault } from './fault.js';
-import { drawPartition, faultKinds, oneWayShapes, shapes } from './kinds.js';
+import { describe, nameAdvice, optionError } from '../../base/options/options.ts';
+import { Prng } from '../../base/prng.ts';
+import { votersMax } from '../../cluster/membership/plan.ts';
+import { cutLinks } from '../../network/partition.ts';
+import { resolve } from '../../network/selector.ts';
+import { minorityOf } from '../../raft/quorum.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import type { FaultSpec, PlannedFault } from './fault.ts';
+import { drawPartition, faultKinds, oneWayShapes, shapes } from './kinds.ts';
 
 /** The names of the faults that a plan can contain. */
 export const nemesisNames = [

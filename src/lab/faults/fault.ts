@@ -6,12 +6,12 @@
  * removed one by one to shrink a failing run. A fault may select nodes by role, such as `leader`.
  * The role is resolved to node ids when the fault begins.
  */
-import type { PartitionMode } from '../../network/installed.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
-import type { Selector } from '../../network/selector.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import { type ChangeFault, isLiveChange } from './change.js';
+import type { PartitionMode } from '../../network/installed.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions } from '../../network/rule.ts';
+import type { Selector } from '../../network/selector.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import { type ChangeFault, isLiveChange } from './change.ts';
 
 /** A fault that lasts from `at` to `until`, both in ms since the start of the run. */
 export interface PlannedFault {

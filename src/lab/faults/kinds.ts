@@ -6,11 +6,11 @@
  * them. An entry that appears several times in a list is picked proportionally more often.
  */
 
-import type { Prng } from '../../base/prng.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
-import type { SelectorRole } from '../../network/selector.js';
-import type { FaultSpec } from './fault.js';
+import type { Prng } from '../../base/prng.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions } from '../../network/rule.ts';
+import type { SelectorRole } from '../../network/selector.ts';
+import type { FaultSpec } from './fault.ts';
 
 /** The partitions that cut links in both directions. */
 export const shapes: readonly PartitionShape[] = [

@@ -11,18 +11,18 @@
  *   `recorder.ts` records them as a history for the linearizability checker.
  */
 
-import { isRaftError, RaftError } from '../../base/errors.js';
-import type { Prng } from '../../base/prng.js';
-import { type Clock, sleep } from '../../base/time/clock.js';
-import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
-import type { Link } from '../../network/link.js';
-import { cutLinks, type PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
-import { resolve, type SelectorContext } from '../../network/selector.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { ChangeFault } from './change.js';
-import { needsSimulator, type PlannedFault, type SimulatedFault } from './fault.js';
-import { faultSentence, linksOf, type Victims } from './sentence.js';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { Prng } from '../../base/prng.ts';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import type { PartitionOptions, ReleaseOptions } from '../../network/installed.ts';
+import type { Link } from '../../network/link.ts';
+import { cutLinks, type PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions } from '../../network/rule.ts';
+import { resolve, type SelectorContext } from '../../network/selector.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import type { ChangeFault } from './change.ts';
+import { needsSimulator, type PlannedFault, type SimulatedFault } from './fault.ts';
+import { faultSentence, linksOf, type Victims } from './sentence.ts';
 
 /** The status of one Raft node: whether it is running, its role and its progress in the log. */
 export interface NodeReport {

@@ -11,14 +11,14 @@
  * _observer_, an extra client that watches all keys except those of locks, and records each change.
  */
 
-import type { BasicStore } from '../../api/store.js';
-import { Prng } from '../../base/prng.js';
-import { type Clock, sleep } from '../../base/time/clock.js';
-import { onAbort } from '../../base/time/on-abort.js';
-import type { HistoryEvent } from '../check/event.js';
-import { Caller } from './caller.js';
-import type { OperationResponse } from './request.js';
-import type { UnknownOutcome } from './unknown-outcome.js';
+import type { BasicStore } from '../../api/store.ts';
+import { Prng } from '../../base/prng.ts';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import { onAbort } from '../../base/time/on-abort.ts';
+import type { HistoryEvent } from '../check/event.ts';
+import { Caller } from './caller.ts';
+import type { OperationResponse } from './request.ts';
+import type { UnknownOutcome } from './unknown-outcome.ts';
 import {
   keysEnd,
   needsOf,
@@ -26,7 +26,7 @@ import {
   type WorkloadCall,
   type WorkloadName,
   workloads,
-} from './workload.js';
+} from './workload.ts';
 
 export interface RecordOptions {
   /**

@@ -3,7 +3,7 @@
  * and the response that it gets. Both are subsets of `HistoryEvent`. Whoever records the history
  * adds the process number and the timestamp.
  */
-import type { HistoryEvent } from '../check/event.js';
+import type { HistoryEvent } from '../check/event.ts';
 
 /** The fields of the event that invokes an operation. */
 export type Request = Omit<HistoryEvent, 'process' | 'type' | 'time' | 'error'>;

@@ -7,9 +7,9 @@
  * generator. All requests share a few keys so that they conflict, and some deliberately reuse the
  * idempotency key of an earlier write.
  */
-import type { Prng } from '../../base/prng.js';
-import type { SeenRange, SeenStep } from '../check/fields.js';
-import type { Request } from './request.js';
+import type { Prng } from '../../base/prng.ts';
+import type { SeenRange, SeenStep } from '../check/fields.ts';
+import type { Request } from './request.ts';
 
 /** The name and fencing token of a lock that some process has acquired. */
 export type Fence = NonNullable<Request['fencedBy']>;

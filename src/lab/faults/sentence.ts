@@ -4,14 +4,14 @@
  * list of faults that accompanies a history.
  */
 
-import { assertNever } from '../../base/errors.js';
-import type { Omissible } from '../../base/options/options.js';
-import { covers } from '../../network/coverage.js';
-import type { Link } from '../../network/link.js';
-import { checkLink, type LinkOptions } from '../../network/rule.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import { stepTexts } from './change.js';
-import type { FaultSpec } from './fault.js';
+import { assertNever } from '../../base/errors.ts';
+import type { Omissible } from '../../base/options/options.ts';
+import { covers } from '../../network/coverage.ts';
+import type { Link } from '../../network/link.ts';
+import { checkLink, type LinkOptions } from '../../network/rule.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import { stepTexts } from './change.ts';
+import type { FaultSpec } from './fault.ts';
 
 /**
  * The nodes and links that a fault affects, after its roles and partition shape have been resolved.

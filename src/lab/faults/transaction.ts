@@ -12,11 +12,11 @@ import type {
   Store,
   TransactionOptions,
   WriteOptions,
-} from '../../api/store.js';
-import type { SeenStep } from '../check/fields.js';
-import type { Json } from '../check/json.js';
-import type { Request } from './request.js';
-import { type CallResult, expiryOf, writeResultOf } from './write-results.js';
+} from '../../api/store.ts';
+import type { SeenStep } from '../check/fields.ts';
+import type { Json } from '../check/json.ts';
+import type { Request } from './request.ts';
+import { type CallResult, expiryOf, writeResultOf } from './write-results.ts';
 
 /**
  * The state of a transaction's callback. The caller provides the error to inject, and can inspect

@@ -7,8 +7,8 @@
  * `ok` with its revision or as `fail`. The linearizability checker therefore verifies the result of
  * `settle()` like any other response.
  */
-import { isRaftError, type RaftError, type Settled } from '../../base/errors.js';
-import type { OperationResponse, Request } from './request.js';
+import { isRaftError, type RaftError, type Settled } from '../../base/errors.ts';
+import type { OperationResponse, Request } from './request.ts';
 
 /** The errors of `settle()` after which another attempt cannot learn anything more. */
 const finalCodes: ReadonlySet<string> = new Set(['RAFT_SESSION_EXPIRED', 'RAFT_STOPPED']);

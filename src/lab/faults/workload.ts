@@ -10,11 +10,11 @@
  * on one value that holds all accounts. If an append is lost or duplicated, or money appears or
  * disappears, the history is not linearizable.
  */
-import type { Prng } from '../../base/prng.js';
-import type { Json } from '../check/json.js';
-import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
-import type { OperationResponse, Request } from './request.js';
-import { breakLockRequest, type Fence, fenced, SafeCalls } from './safe-calls.js';
+import type { Prng } from '../../base/prng.ts';
+import type { Json } from '../check/json.ts';
+import { drawEarlyEnd, type EarlyEnd } from './early-end.ts';
+import type { OperationResponse, Request } from './request.ts';
+import { breakLockRequest, type Fence, fenced, SafeCalls } from './safe-calls.ts';
 
 /**
  * A request, with instructions on how to interrupt the call. Only the request is recorded in the

@@ -3,11 +3,11 @@
  * which the linearizability checker reads. `caller.ts` and `transaction.ts` use these functions
  * when they execute a test workload's requests.
  */
-import type { ExpiryOptions, StoreEntry, WriteResult } from '../../api/store.js';
-import { precondition } from '../check/event.js';
-import type { SeenEntry } from '../check/fields.js';
-import type { Json } from '../check/json.js';
-import type { OperationResponse } from './request.js';
+import type { ExpiryOptions, StoreEntry, WriteResult } from '../../api/store.ts';
+import { precondition } from '../check/event.ts';
+import type { SeenEntry } from '../check/fields.ts';
+import type { Json } from '../check/json.ts';
+import type { OperationResponse } from './request.ts';
 
 /** The result of a store call, converted for the history. */
 export interface CallResult {

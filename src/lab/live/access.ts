@@ -6,11 +6,11 @@
  * - `write` also allows changes to data, such as retrying a job or deleting a key, but no faults.
  * - `control` allows everything, including fault injection and membership changes.
  */
-import { RaftError } from '../../base/errors.js';
-import { type Option, oneOf, protective } from '../../base/options/options.js';
-import type { Order, StoreOrder } from '../recording/live.js';
-import type { Access } from '../recording/store-view.js';
-import { isWrite } from './console.js';
+import { RaftError } from '../../base/errors.ts';
+import { type Option, oneOf, protective } from '../../base/options/options.ts';
+import type { Order, StoreOrder } from '../recording/live.ts';
+import type { Access } from '../recording/store-view.ts';
+import { isWrite } from './console.ts';
 
 export const accessOption: Option<Access> = protective<Access>(
   { ...oneOf(['read', 'write', 'control']), default: 'control' },

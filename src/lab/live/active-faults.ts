@@ -7,16 +7,16 @@
  * the name to heal one.
  */
 
-import { assertNever } from '../../base/errors.js';
-import type { Link } from '../../network/link.js';
-import type { Rule } from '../../network/rule.js';
-import type { FaultEffect } from '../../status/network-status.js';
-import type { NodeStatus } from '../../status/status.js';
-import type { FaultSpec } from '../faults/fault.js';
-import { faultSentence, linksOf } from '../faults/sentence.js';
-import { membershipStatusOf } from '../recording/members.js';
-import type { FaultEvent } from '../recording/recording.js';
-import type { LiveFault, ObservedStatus } from './live-cluster.js';
+import { assertNever } from '../../base/errors.ts';
+import type { Link } from '../../network/link.ts';
+import type { Rule } from '../../network/rule.ts';
+import type { FaultEffect } from '../../status/network-status.ts';
+import type { NodeStatus } from '../../status/status.ts';
+import type { FaultSpec } from '../faults/fault.ts';
+import { faultSentence, linksOf } from '../faults/sentence.ts';
+import { membershipStatusOf } from '../recording/members.ts';
+import type { FaultEvent } from '../recording/recording.ts';
+import type { LiveFault, ObservedStatus } from './live-cluster.ts';
 
 export type ActiveFault = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut' | 'isDiskLost'>;
 

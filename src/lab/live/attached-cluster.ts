@@ -11,9 +11,9 @@
  * reason. The proxy keeps reconnecting until a process runs the cluster again.
  */
 
-import type { Store } from '../../api/store.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { sleep, systemClock } from '../../base/time/clock.js';
+import type { Store } from '../../api/store.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
 import {
   type ChangeOrder,
   type ChangeOutcome,
@@ -26,12 +26,12 @@ import {
   type NumberedFault,
   type OperatorConnection,
   type OrderOutcome,
-} from '../../sharing/socket/operator-messages.js';
-import { type HostRun, mergeHosts, type Presence } from '../../sharing/socket/presence.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { SeenMessage } from '../../status/network-status.js';
-import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/status.js';
-import { clusterStatusOf } from '../../status/status-builder.js';
+} from '../../sharing/socket/operator-messages.ts';
+import { type HostRun, mergeHosts, type Presence } from '../../sharing/socket/presence.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { SeenMessage } from '../../status/network-status.ts';
+import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/status.ts';
+import { clusterStatusOf } from '../../status/status-builder.ts';
 import type {
   LiveCluster,
   LiveFault,
@@ -39,7 +39,7 @@ import type {
   ObservedStatus,
   OrderLimit,
   OwnFaults,
-} from './live-cluster.js';
+} from './live-cluster.ts';
 
 /** A connection to the process that runs the cluster. */
 export interface Attachment extends OperatorConnection, AsyncDisposable {

@@ -7,11 +7,11 @@
  * five minutes, and then each new event. After the last viewer leaves, recording continues for a
  * grace period, because the browser may only be reloading the page.
  */
-import { systemClock, type Timer } from '../../base/time/clock.js';
-import type { RecordedEvent } from '../recording/recording.js';
-import { Projector } from '../recording/scene.js';
-import type { ObservedCluster } from './live-cluster.js';
-import { type ActiveRecording, recordCluster } from './recorder.js';
+import { systemClock, type Timer } from '../../base/time/clock.ts';
+import type { RecordedEvent } from '../recording/recording.ts';
+import { Projector } from '../recording/scene.ts';
+import type { ObservedCluster } from './live-cluster.ts';
+import { type ActiveRecording, recordCluster } from './recorder.ts';
 
 /** How much of the recording is retained. */
 const retentionMs = 300_000;

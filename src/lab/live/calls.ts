@@ -6,10 +6,10 @@
  * Reads that are served directly from shared memory are not published on the channel.
  */
 import { tracingChannel } from 'node:diagnostics_channel';
-import { isRaftError } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import { systemClock } from '../../base/time/clock.js';
-import type { CallEvent, LoadEvent } from '../recording/recording.js';
+import { isRaftError } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import type { CallEvent, LoadEvent } from '../recording/recording.ts';
 
 /** The channel's message for a call. The same object is published when it starts and ends. */
 interface Call {

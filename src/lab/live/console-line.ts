@@ -5,13 +5,13 @@
  * A key ends at the first space, unless it is quoted. In double quotes it is a JSON string, with
  * escapes, and in single quotes it is taken literally.
  */
-import type { CodecName } from '../../api/codec.js';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import { stringEnd } from '../text/scanning.js';
-import { lookalikeIn } from '../text/typography.js';
-import { jsonOfValue } from '../values/value-json.js';
-import { beginsAsJson, isExact, parseJson, parseValue } from '../values/value-parser.js';
+import type { CodecName } from '../../api/codec.ts';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import { stringEnd } from '../text/scanning.ts';
+import { lookalikeIn } from '../text/typography.ts';
+import { jsonOfValue } from '../values/value-json.ts';
+import { beginsAsJson, isExact, parseJson, parseValue } from '../values/value-parser.ts';
 
 /** The part of a line after the command. */
 export interface Arguments {

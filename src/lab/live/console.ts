@@ -6,8 +6,8 @@
  * `console-line.ts` defines the syntax. For `keys` and `watch`, a trailing star denotes a prefix.
  */
 
-import { describe, nameAdvice } from '../../base/options/options.js';
-import { printable } from '../../base/runtime/printable.js';
+import { describe, nameAdvice } from '../../base/options/options.ts';
+import { printable } from '../../base/runtime/printable.ts';
 import {
   type Arguments,
   amountIn,
@@ -18,11 +18,11 @@ import {
   splitArguments,
   splitCommand,
   valueIn,
-} from './console-line.js';
-import type { LiveCluster, LiveStore } from './live-cluster.js';
-import { changeableKey, codecOf } from './store/key-changes.js';
-import { overwrite } from './store/overwrite.js';
-import { previewOf, textOf } from './store/value-text.js';
+} from './console-line.ts';
+import type { LiveCluster, LiveStore } from './live-cluster.ts';
+import { changeableKey, codecOf } from './store/key-changes.ts';
+import { overwrite } from './store/overwrite.ts';
+import { previewOf, textOf } from './store/value-text.ts';
 
 type ConsoleStore = LiveStore & Pick<LiveCluster, 'client'>;
 

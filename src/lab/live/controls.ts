@@ -8,20 +8,20 @@
  * must not leave the application with a degraded cluster.
  */
 
-import { assertNever, RaftError } from '../../base/errors.js';
-import type { Order, OrderResult } from '../recording/live.js';
-import type { Access } from '../recording/store-view.js';
-import { checkAccess, isStoreOrder } from './access.js';
-import type { Broadcaster } from './broadcaster.js';
-import { Console } from './console.js';
-import { DemoClients } from './demo-clients.js';
-import { errorText } from './error-text.js';
-import { FaultOrders } from './fault-orders.js';
-import type { LiveCluster } from './live-cluster.js';
-import { changeMembers } from './member-orders.js';
-import { readOrder } from './orders.js';
-import { changeStore } from './store/store-orders.js';
-import { WriteTracker } from './write-tracker.js';
+import { assertNever, RaftError } from '../../base/errors.ts';
+import type { Order, OrderResult } from '../recording/live.ts';
+import type { Access } from '../recording/store-view.ts';
+import { checkAccess, isStoreOrder } from './access.ts';
+import type { Broadcaster } from './broadcaster.ts';
+import { Console } from './console.ts';
+import { DemoClients } from './demo-clients.ts';
+import { errorText } from './error-text.ts';
+import { FaultOrders } from './fault-orders.ts';
+import type { LiveCluster } from './live-cluster.ts';
+import { changeMembers } from './member-orders.ts';
+import { readOrder } from './orders.ts';
+import { changeStore } from './store/store-orders.ts';
+import { WriteTracker } from './write-tracker.ts';
 
 export interface ControlOptions {
   /** Which commands are allowed. Default: `control`. */

@@ -18,18 +18,18 @@ import {
   type Option,
   type OptionTable,
   optionError,
-} from '../../base/options/options.js';
-import type { Cluster } from '../../cluster/cluster.js';
-import type { Json } from '../check/json.js';
-import { webPage } from '../check/page/web-page.js';
-import type { PageData } from '../recording/live.js';
-import type { Access } from '../recording/store-view.js';
-import { accessOption } from './access.js';
-import { Broadcaster } from './broadcaster.js';
-import { type ControlOptions, Controls } from './controls.js';
-import type { LiveCluster } from './live-cluster.js';
-import { PageServer } from './server.js';
-import { StoreView } from './store/store-view.js';
+} from '../../base/options/options.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Json } from '../check/json.ts';
+import { webPage } from '../check/page/web-page.ts';
+import type { PageData } from '../recording/live.ts';
+import type { Access } from '../recording/store-view.ts';
+import { accessOption } from './access.ts';
+import { Broadcaster } from './broadcaster.ts';
+import { type ControlOptions, Controls } from './controls.ts';
+import type { LiveCluster } from './live-cluster.ts';
+import { PageServer } from './server.ts';
+import { StoreView } from './store/store-view.ts';
 
 /** Options for `dashboard`. */
 export interface DashboardOptions {

@@ -7,15 +7,15 @@
  * a cluster that holds real data.
  */
 
-import type { Store } from '../../api/store.js';
-import { systemClock, wallClockMs } from '../../base/time/clock.js';
-import type { HistoryEvent } from '../check/event.js';
-import { checkHistory, type KeyResult } from '../check/history-check.js';
-import { fullLabelOf } from '../check/label.js';
-import { compareTimes, operationsOf } from '../check/operation.js';
-import { HistoryRecorder } from '../faults/recorder.js';
-import type { VerdictEvent } from '../recording/recording.js';
-import type { LiveStore } from './live-cluster.js';
+import type { Store } from '../../api/store.ts';
+import { systemClock, wallClockMs } from '../../base/time/clock.ts';
+import type { HistoryEvent } from '../check/event.ts';
+import { checkHistory, type KeyResult } from '../check/history-check.ts';
+import { fullLabelOf } from '../check/label.ts';
+import { compareTimes, operationsOf } from '../check/operation.ts';
+import { HistoryRecorder } from '../faults/recorder.ts';
+import type { VerdictEvent } from '../recording/recording.ts';
+import type { LiveStore } from './live-cluster.ts';
 
 const clientsCount = 3;
 /** A key that has been unused for this long is deleted, and its history is discarded. */

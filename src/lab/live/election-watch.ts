@@ -7,11 +7,11 @@
  * message so that people can follow it), and for one second after a campaign starts. Timers are
  * recorded only in slow motion.
  */
-import { isRaftError } from '../../base/errors.js';
-import type { NodeStatus, Reports } from '../../status/status.js';
-import type { RecordedEvent, TimerEvent } from '../recording/recording.js';
-import { voteRejectionEvents } from '../recording/vote-rejections.js';
-import type { ObservedCluster } from './live-cluster.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { NodeStatus, Reports } from '../../status/status.ts';
+import type { RecordedEvent, TimerEvent } from '../recording/recording.ts';
+import { voteRejectionEvents } from '../recording/vote-rejections.ts';
+import type { ObservedCluster } from './live-cluster.ts';
 
 /** Both the timeout for a node's report and how long to keep polling after a campaign starts. */
 const reportTimeoutMs = 1_000;

@@ -4,15 +4,15 @@
  * the cluster's socket. `OperatorFaults` carries out the request in the cluster's process, and
  * remembers the fault so that it can be undone. The result is a sentence for the user.
  */
-import { RaftError } from '../../base/errors.js';
-import { allSettled } from '../../base/runtime/promises.js';
-import type { OperatorOrder } from '../../cluster/operators/apply-fault.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { Order } from '../recording/live.js';
-import { exactDurationText } from '../recording/times.js';
-import { faultsOf, nameOfFault } from './active-faults.js';
-import type { LiveCluster, LiveFault, OwnFaults } from './live-cluster.js';
-import type { NodeOrder } from './orders.js';
+import { RaftError } from '../../base/errors.ts';
+import { allSettled } from '../../base/runtime/promises.ts';
+import type { OperatorOrder } from '../../cluster/operators/apply-fault.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import type { Order } from '../recording/live.ts';
+import { exactDurationText } from '../recording/times.ts';
+import { faultsOf, nameOfFault } from './active-faults.ts';
+import type { LiveCluster, LiveFault, OwnFaults } from './live-cluster.ts';
+import type { NodeOrder } from './orders.ts';
 
 type OrderOf<Name> = Extract<Order, { readonly order: Name }>;
 type FaultCommand = OrderOf<NodeOrder | 'link' | 'disk' | 'pace'>;

@@ -13,4 +13,4 @@
  * one (`attached-cluster.ts`).
  */
 
-export { type Dashboard, type DashboardOptions, dashboard } from './dashboard.js';
+export { type Dashboard, type DashboardOptions, dashboard } from './dashboard.ts';

@@ -6,13 +6,13 @@
  * A `Cluster` in this process satisfies them directly. `attached-cluster.ts` implements them for a
  * cluster in another process.
  */
-import type { Store } from '../../api/store.js';
-import type { WaitOptions } from '../../base/time/waiting.js';
-import type { Cluster } from '../../cluster/cluster.js';
-import type { Fault } from '../../cluster/faults/network-faults.js';
-import type { OperatorOrder, OrderOptions } from '../../cluster/operators/apply-fault.js';
-import type { Presence } from '../../sharing/socket/presence.js';
-import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.js';
+import type { Store } from '../../api/store.ts';
+import type { WaitOptions } from '../../base/time/waiting.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Fault } from '../../cluster/faults/network-faults.ts';
+import type { OperatorOrder, OrderOptions } from '../../cluster/operators/apply-fault.ts';
+import type { Presence } from '../../sharing/socket/presence.ts';
+import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.ts';
 
 type MaybePromise<T> = T | Promise<T>;
 

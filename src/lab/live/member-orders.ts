@@ -3,9 +3,9 @@
  * errors are worded for the user who pressed the button. Unlike injected faults, membership changes
  * are not undone when the page closes.
  */
-import { assertNever, isRaftError, RaftError } from '../../base/errors.js';
-import type { Order } from '../recording/live.js';
-import type { LiveCluster } from './live-cluster.js';
+import { assertNever, isRaftError, RaftError } from '../../base/errors.ts';
+import type { Order } from '../recording/live.ts';
+import type { LiveCluster } from './live-cluster.ts';
 
 type MemberOrder = Extract<Order, { readonly order: 'add' | 'promote' | 'replace' | 'remove' }>;
 

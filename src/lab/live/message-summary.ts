@@ -1,8 +1,8 @@
 /** Summarizes a Raft message between two nodes as a type and a line of text, for the dashboard. */
 
-import { isRaftError } from '../../base/errors.js';
-import type { SeenMessage } from '../../status/network-status.js';
-import type { MessageEvent } from '../recording/recording.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { SeenMessage } from '../../status/network-status.ts';
+import type { MessageEvent } from '../recording/recording.ts';
 
 /**
  * Larger messages are not decoded, because they may contain large values. Only their size is shown.

@@ -15,10 +15,10 @@ import {
   oneOf,
   optional,
   text,
-} from '../../base/options/options.js';
-import { anyStateOption, idOption } from '../../features/queue/options.js';
-import { nameOption } from '../../features/shared/arguments.js';
-import type { Order } from '../recording/live.js';
+} from '../../base/options/options.ts';
+import { anyStateOption, idOption } from '../../features/queue/options.ts';
+import { nameOption } from '../../features/shared/arguments.ts';
+import type { Order } from '../recording/live.ts';
 
 type Named<Name, One = Order> = One extends Order
   ? Name extends One['order']

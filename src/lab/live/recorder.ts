@@ -13,12 +13,12 @@
  * records pays nothing.
  */
 import { setMaxListeners } from 'node:events';
-import { isRaftError } from '../../base/errors.js';
-import { systemClock, type Timer } from '../../base/time/clock.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { SeenMessage } from '../../status/network-status.js';
-import type { NodeStatus } from '../../status/status.js';
-import { membersEvent } from '../recording/members.js';
+import { isRaftError } from '../../base/errors.ts';
+import { systemClock, type Timer } from '../../base/time/clock.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { SeenMessage } from '../../status/network-status.ts';
+import type { NodeStatus } from '../../status/status.ts';
+import { membersEvent } from '../recording/members.ts';
 import type {
   ElectionEvent,
   LogEvent,
@@ -26,12 +26,12 @@ import type {
   NodeEvent,
   PaceEvent,
   RecordedEvent,
-} from '../recording/recording.js';
-import { type ActiveFault, absenceOf, faultsOf } from './active-faults.js';
-import { CallWatch } from './calls.js';
-import { ElectionWatch } from './election-watch.js';
-import type { ObservedCluster, ObservedStatus } from './live-cluster.js';
-import { summarizeMessage } from './message-summary.js';
+} from '../recording/recording.ts';
+import { type ActiveFault, absenceOf, faultsOf } from './active-faults.ts';
+import { CallWatch } from './calls.ts';
+import { ElectionWatch } from './election-watch.ts';
+import type { ObservedCluster, ObservedStatus } from './live-cluster.ts';
+import { summarizeMessage } from './message-summary.ts';
 
 export interface RecordingOptions {
   /** Receives each batch of new events, sorted by `at`, the ms since the recording began. */

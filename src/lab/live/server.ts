@@ -13,10 +13,10 @@
 import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { RaftError } from '../../base/errors.js';
-import type { OrderResult } from '../recording/live.js';
-import type { Viewer } from './broadcaster.js';
-import { type Denial, RequestGuard } from './request-guard.js';
+import { RaftError } from '../../base/errors.ts';
+import type { OrderResult } from '../recording/live.ts';
+import type { Viewer } from './broadcaster.ts';
+import { type Denial, RequestGuard } from './request-guard.ts';
 
 /** The loopback address, so that only processes on this machine can connect. */
 const host = '127.0.0.1';

@@ -7,11 +7,11 @@
  * than a poll returns. So while the write is pending, and once more afterwards, `WriteTracker` asks
  * the leaders which entry has the write's client id and serial number.
  */
-import { isRaftError } from '../../base/errors.js';
-import { sleep, systemClock } from '../../base/time/clock.js';
-import { type BatchId, watchSerial } from '../../client/batches/serial-watch.js';
-import type { EntryId, WriteEvent } from '../recording/recording.js';
-import type { LiveStore, ObservedCluster } from './live-cluster.js';
+import { isRaftError } from '../../base/errors.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
+import { type BatchId, watchSerial } from '../../client/batches/serial-watch.ts';
+import type { EntryId, WriteEvent } from '../recording/recording.ts';
+import type { LiveStore, ObservedCluster } from './live-cluster.ts';
 
 const pollEveryMs = 100;
 /** A leader that does not respond in this time, perhaps because it is paused, is asked again. */

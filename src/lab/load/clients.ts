@@ -9,13 +9,13 @@
  */
 import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
-import { withoutPreloads } from '../../actor/supervisor/preloads.js';
-import { Prng } from '../../base/prng.js';
-import { builtFile, poolOptions } from '../../built-file.js';
-import type { Cluster } from '../../cluster/cluster.js';
-import type { LoadReport } from './load.js';
-import type { LoadSize, LoadTarget } from './load-options.js';
-import { type LoadSpec, type LoadTask, runLoadSpec, type VirtualLoad } from './load-task.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
+import { Prng } from '../../base/prng.ts';
+import { builtFile, poolOptions } from '../../built-file.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { LoadReport } from './load.ts';
+import type { LoadSize, LoadTarget } from './load-options.ts';
+import { type LoadSpec, type LoadTask, runLoadSpec, type VirtualLoad } from './load-task.ts';
 
 interface LoadContext {
   readonly seed: number;

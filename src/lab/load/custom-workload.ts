@@ -3,13 +3,13 @@
  * sets. A workload is a module whose default export performs one operation on the store and returns
  * a promise. This file imports such a module and adapts it to the generator's `CustomCall`.
  */
-import type { ReadOptions } from '../../api/store.js';
-import type { Prng } from '../../base/prng.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import { nextTurn } from '../../base/time/clock.js';
-import { bindMethods } from '../../client/bound-methods.js';
-import type { CustomCall, LoadTarget } from './load-options.js';
-import { aliasMachine } from './machine-alias.js';
+import type { ReadOptions } from '../../api/store.ts';
+import type { Prng } from '../../base/prng.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import { nextTurn } from '../../base/time/clock.ts';
+import { bindMethods } from '../../client/bound-methods.ts';
+import type { CustomCall, LoadTarget } from './load-options.ts';
+import { aliasMachine } from './machine-alias.ts';
 
 /** The inputs that the load generator chose for one call. */
 interface Draw {

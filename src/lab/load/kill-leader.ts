@@ -4,12 +4,12 @@
  * by the demonstration in `balsa start`.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { systemClock } from '../../base/time/clock.js';
-import type { Cluster } from '../../cluster/cluster.js';
-import type { NodeId } from '../../raft/index.js';
-import type { NodeStatus } from '../../status/status.js';
-import type { SteadyLoad } from './steady-load.js';
+import { RaftError } from '../../base/errors.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { NodeStatus } from '../../status/status.ts';
+import type { SteadyLoad } from './steady-load.ts';
 
 /** The timings of one failover, in ms since the leader's thread was told to terminate. */
 export interface FailoverTimes {

@@ -1,5 +1,5 @@
 /** The options of the load generator (`load.ts`), with their ranges and defaults. */
-import type { BasicStore, ReadOptions } from '../../api/store.js';
+import type { BasicStore, ReadOptions } from '../../api/store.ts';
 import {
   checkOptions,
   decimal,
@@ -7,10 +7,10 @@ import {
   type OptionTable,
   optional,
   text,
-} from '../../base/options/options.js';
-import type { Prng } from '../../base/prng.js';
-import type { Clock } from '../../base/time/clock.js';
-import { stampBytes } from './write-record.js';
+} from '../../base/options/options.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { stampBytes } from './write-record.ts';
 
 /** The store methods that the load generator uses. */
 export type LoadTarget = Pick<BasicStore, 'get' | 'set'>;

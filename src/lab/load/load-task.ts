@@ -7,11 +7,11 @@
  * (`workers/load.ts`), and also opens that thread's client.
  */
 
-import { Prng } from '../../base/prng.js';
-import { type ClientPort, openClient } from '../../client/port.js';
-import { type CustomWorkload, customCallOf, importWorkload } from './custom-workload.js';
-import { type LoadReport, runLoad } from './load.js';
-import type { LoadOptions, LoadSize, LoadTarget } from './load-options.js';
+import { Prng } from '../../base/prng.ts';
+import { type ClientPort, openClient } from '../../client/port.ts';
+import { type CustomWorkload, customCallOf, importWorkload } from './custom-workload.ts';
+import { type LoadReport, runLoad } from './load.ts';
+import type { LoadOptions, LoadSize, LoadTarget } from './load-options.ts';
 
 export interface LoadSpec
   extends Partial<LoadSize>,

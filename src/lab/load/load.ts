@@ -17,29 +17,29 @@
  * of several runs, and `verdict.ts` verifies the cluster at the end.
  */
 
-import type { ReadOptions, SetResult } from '../../api/store.js';
-import { isRaftError } from '../../base/errors.js';
-import type { Prng } from '../../base/prng.js';
-import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
-import { type WriteGap, WriteGaps } from './downtime.js';
-import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
+import type { ReadOptions, SetResult } from '../../api/store.ts';
+import { isRaftError } from '../../base/errors.ts';
+import type { Prng } from '../../base/prng.ts';
+import { type Clock, systemClock, type Timer } from '../../base/time/clock.ts';
+import { type WriteGap, WriteGaps } from './downtime.ts';
+import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.ts';
 import {
   type CustomCall,
   type LoadOptions,
   type LoadSize,
   type LoadTarget,
   sizeOf,
-} from './load-options.js';
-import { thrownText } from './thrown-text.js';
-import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
+} from './load-options.ts';
+import { thrownText } from './thrown-text.ts';
+import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.ts';
 import {
   acknowledge,
   emptyWriteRecord,
   stampBytes,
   type WriteRecord,
   writeStamp,
-} from './write-record.js';
-import { zipfKeys } from './zipf.js';
+} from './write-record.ts';
+import { zipfKeys } from './zipf.ts';
 
 /** The measurements of one run. The report can be sent between threads. */
 export interface LoadReport {

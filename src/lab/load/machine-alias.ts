@@ -3,7 +3,7 @@
  * that state machine as the cluster's default, unnamed one, so `store.machine(name)` is patched to
  * return the default.
  */
-import { noMachine } from '../../client/machine-client.js';
+import { noMachine } from '../../client/machine-client.ts';
 
 /** The clients already patched. Several loads share a client, which must be wrapped only once. */
 const aliased = new WeakSet<object>();

@@ -6,10 +6,10 @@
  * latency in each named *stage* of the benchmark. Keys are written round-robin, so that a lost
  * write is not overwritten soon and can still be detected.
  */
-import { systemClock } from '../../base/time/clock.js';
-import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
-import { type LoadReport, runLoad } from './load.js';
-import type { LoadOptions } from './load-options.js';
+import { systemClock } from '../../base/time/clock.ts';
+import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.ts';
+import { type LoadReport, runLoad } from './load.ts';
+import type { LoadOptions } from './load-options.ts';
 
 export interface StageFigures {
   /** How long the stage lasted. */

@@ -3,10 +3,10 @@
  * visible, and all nodes have the same state (equal digests).
  */
 
-import { isRaftError } from '../../base/errors.js';
-import { untilAborted } from '../../base/time/call-deadline.js';
-import type { Cluster } from '../../cluster/cluster.js';
-import { type Verification, verifyLoad, type WriteRecord } from './write-record.js';
+import { isRaftError } from '../../base/errors.ts';
+import { untilAborted } from '../../base/time/call-deadline.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { type Verification, verifyLoad, type WriteRecord } from './write-record.ts';
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {
   readonly digestsEqual: boolean;

@@ -3,12 +3,12 @@
  * aggregates the results: throughput, latency, downtime, errors, and the CPU time and memory of
  * this process. An optional warm-up run is excluded from the performance figures.
  */
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import type { Clients } from './clients.js';
-import { type Downtime, downtimeOf } from './downtime.js';
-import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
-import type { LoadReport } from './load.js';
-import type { WriteRecord } from './write-record.js';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import type { Clients } from './clients.ts';
+import { type Downtime, downtimeOf } from './downtime.ts';
+import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.ts';
+import type { LoadReport } from './load.ts';
+import type { WriteRecord } from './write-record.ts';
 
 /** The combined results of several windows of the same load. */
 export interface WindowsSummary {

@@ -7,7 +7,7 @@
  * highest Raft log index. A write with an unknown outcome is also acceptable, because it may have
  * been applied later.
  */
-import type { BasicStore } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.ts';
 
 /**
  * The size of the stamp at the start of each value: a 32-bit load id and a 32-bit serial number.

@@ -3,7 +3,7 @@
  * picked with a probability proportional to 1 / (k + 1) ^ exponent, by binary search in a table of
  * cumulative weights.
  */
-import type { Prng } from '../../base/prng.js';
+import type { Prng } from '../../base/prng.ts';
 
 /** Returns a function that picks a random key number from 0 to `keys` - 1. */
 export function zipfKeys(keys: number, exponent: number, prng: Prng): () => number {

@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { builtFile } from '../../built-file.js';
+import { builtFile } from '../../built-file.ts';
 
 const balsa = fileURLToPath(builtFile('src/cli/main.js'));
 const outputBytesMax = 2 ** 26;

@@ -7,7 +7,7 @@ import { realpath } from 'node:fs/promises';
 import { arch, availableParallelism, cpus, platform, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { builtFile } from '../../built-file.js';
+import { builtFile } from '../../built-file.ts';
 
 export interface MachineDescription {
   /** The CPU model, as reported by the operating system. */

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
+import { RaftError } from '../../base/errors.ts';
 
 /** Removal is retried because threads that are still terminating may create files meanwhile. */
 const removal = { recursive: true, force: true, maxRetries: 10, retryDelay: 20 } as const;

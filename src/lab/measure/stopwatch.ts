@@ -2,7 +2,7 @@
  * Timing functions for benchmarks and CLI commands: a stopwatch that measures elapsed time and CPU
  * time, and an abortable sleep.
  */
-import { sleep, systemClock } from '../../base/time/clock.js';
+import { sleep, systemClock } from '../../base/time/clock.ts';
 
 /** Elapsed real time, and the CPU time of the whole process, both in ms. */
 export interface Elapsed {

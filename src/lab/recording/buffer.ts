@@ -7,7 +7,7 @@
  * Elections, membership changes, faults and verdicts are always kept, and so is every node's final
  * state.
  */
-import type { NodeEvent, RecordedEvent, Recording } from './recording.js';
+import type { NodeEvent, RecordedEvent, Recording } from './recording.ts';
 
 /** The target number of events, about 10 MB as JSON. */
 const eventsMax = 50_000;

@@ -3,11 +3,11 @@
  * web dashboard plays back. Fault events come from the updates of the nemesis (the fault injector),
  * call events from the clients' history, and throughput and latency events from those calls.
  */
-import { clientOf, fullLabelOf } from '../check/label.js';
-import type { Operation } from '../check/operation.js';
-import type { FaultUpdate } from '../faults/nemesis.js';
-import { faultSentence } from '../faults/sentence.js';
-import type { CallEvent, FaultEvent, LoadEvent, RecordedEvent } from './recording.js';
+import { clientOf, fullLabelOf } from '../check/label.ts';
+import type { Operation } from '../check/operation.ts';
+import type { FaultUpdate } from '../faults/nemesis.ts';
+import { faultSentence } from '../faults/sentence.ts';
+import type { CallEvent, FaultEvent, LoadEvent, RecordedEvent } from './recording.ts';
 
 type At = { readonly at: number };
 

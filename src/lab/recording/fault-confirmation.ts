@@ -7,11 +7,11 @@
  * quorum, wait for an election, slow down or carry on.
  */
 
-import { hasQuorum } from '../../raft/quorum.js';
-import { leadersOf } from './headline.js';
-import type { Order } from './live.js';
-import type { Scene } from './scene.js';
-import { exactDurationText } from './times.js';
+import { hasQuorum } from '../../raft/quorum.ts';
+import { leadersOf } from './headline.ts';
+import type { Order } from './live.ts';
+import type { Scene } from './scene.ts';
+import { exactDurationText } from './times.ts';
 
 /** The nodes and links that a fault or a command takes out of service. */
 interface Outage {

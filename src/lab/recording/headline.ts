@@ -4,11 +4,11 @@
  * status lines. Also holds their explanations of Raft terms for newcomers.
  */
 
-import { majorityOf } from '../../raft/quorum.js';
-import { jointText, listed } from './members.js';
-import type { ElectionEvent, NodeEvent, VerdictEvent } from './recording.js';
-import type { Scene } from './scene.js';
-import { voteCounts } from './votes.js';
+import { majorityOf } from '../../raft/quorum.ts';
+import { jointText, listed } from './members.ts';
+import type { ElectionEvent, NodeEvent, VerdictEvent } from './recording.ts';
+import type { Scene } from './scene.ts';
+import { voteCounts } from './votes.ts';
 
 /** Returns the main status line: which node leads, or why there is no leader. */
 export function headline({ nodes, members }: Scene): string {

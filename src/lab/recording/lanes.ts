@@ -7,9 +7,9 @@
  * nothing happened in between.
  */
 
-import { faultEndText } from './headline.js';
-import type { CallEvent, FaultEvent, RecordedEvent } from './recording.js';
-import { durationText } from './times.js';
+import { faultEndText } from './headline.ts';
+import type { CallEvent, FaultEvent, RecordedEvent } from './recording.ts';
+import { durationText } from './times.ts';
 
 export interface LaneRow {
   readonly at: number;

@@ -9,8 +9,8 @@
  *
  * An "order" is a user's command to the cluster, such as injecting a fault or deleting a key.
  */
-import type { Recording } from './recording.js';
-import type { Access, JobState } from './store-view.js';
+import type { Recording } from './recording.ts';
+import type { Access, JobState } from './store-view.ts';
 
 /** The JSON embedded in the page's `data` element. */
 export interface PageData {

@@ -3,7 +3,7 @@
  * is a voter or a learner, and how to describe a membership change in words. A "joint phase" is the
  * period in which Raft's joint configuration (§6) is in effect.
  */
-import type { MembersEvent, NodeEvent } from './recording.js';
+import type { MembersEvent, NodeEvent } from './recording.ts';
 
 /**
  * A node's membership status. During a joint phase, an `old voter` belongs only to the old

@@ -5,7 +5,7 @@
  * `Projector` folds events into scenes. It keeps a checkpoint scene every `eventsPerCheckpoint`
  * events, so a seek is a binary search plus a short replay.
  */
-import { allVoting } from './members.js';
+import { allVoting } from './members.ts';
 import type {
   CallEvent,
   FaultEvent,
@@ -19,7 +19,7 @@ import type {
   TrafficEvent,
   VerdictEvent,
   WriteEvent,
-} from './recording.js';
+} from './recording.ts';
 
 /**
  * The state of a cluster at time `at`: mostly the latest event of each kind, per node where that

@@ -7,8 +7,8 @@
  * draws a slightly older sample, whose entries have been committed in the meantime unless the
  * cluster is really stuck.
  */
-import type { LogEvent } from './recording.js';
-import type { Projector, Scene } from './scene.js';
+import type { LogEvent } from './recording.ts';
+import type { Projector, Scene } from './scene.ts';
 
 /** A log that grows by more than this many entries in a second is too fast to follow. */
 const readablePerSecond = 10;

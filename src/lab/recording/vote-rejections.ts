@@ -2,8 +2,8 @@
  * Converts a Raft node's rejected vote requests into events for a cluster recording, so that the
  * web dashboard can explain in a sentence why each vote was denied.
  */
-import type { VoteRefusal } from '../../raft/index.js';
-import type { VoteRejectionEvent } from './recording.js';
+import type { VoteRefusal } from '../../raft/index.ts';
+import type { VoteRejectionEvent } from './recording.ts';
 
 const reasons: Readonly<
   Record<VoteRefusal['reason'], (voter: string, candidate: string) => string>

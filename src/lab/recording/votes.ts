@@ -3,9 +3,9 @@
  * `Scene`, the state of the cluster at one moment. The count is derived from each node's term and
  * vote, so it includes votes that are still on their way to the candidate.
  */
-import { majorityOf } from '../../raft/quorum.js';
-import type { NodeEvent } from './recording.js';
-import type { Scene } from './scene.js';
+import { majorityOf } from '../../raft/quorum.ts';
+import type { NodeEvent } from './recording.ts';
+import type { Scene } from './scene.ts';
 
 /**
  * Returns the nodes that have voted for this one in its term, or `undefined` for a non-candidate.

@@ -3,8 +3,8 @@
  * nodes have appended its log entry, and which have committed and applied it. The input is a
  * `Scene`, the state of the cluster at one moment.
  */
-import type { EntryId } from './recording.js';
-import type { Scene } from './scene.js';
+import type { EntryId } from './recording.ts';
+import type { Scene } from './scene.ts';
 
 export interface WriteStep {
   readonly text: string;

@@ -6,11 +6,11 @@
  * The limits of nodes, storage, clients and gateways (the socket servers of shared stores) share
  * one namespace here, so no two of them may have the same name.
  */
-import { type ClientBounds, clientBounds } from '../../client/bounds.js';
-import { batchMaxDefault } from '../../client/options.js';
-import { type NodeBounds, nodeBounds } from '../../replica/bounds.js';
-import { type GatewayLimits, gatewayLimits } from '../../sharing/gateway/bounds.js';
-import { type StorageLimits, storageLimits } from '../../storage/bounds.js';
+import { type ClientBounds, clientBounds } from '../../client/bounds.ts';
+import { batchMaxDefault } from '../../client/options.ts';
+import { type NodeBounds, nodeBounds } from '../../replica/bounds.ts';
+import { type GatewayLimits, gatewayLimits } from '../../sharing/gateway/bounds.ts';
+import { type StorageLimits, storageLimits } from '../../storage/bounds.ts';
 
 export interface SimBounds extends NodeBounds, StorageLimits, ClientBounds, GatewayLimits {
   /** The maximum number of calls that a client sends in one batch. See `ClientOptions`. */

@@ -7,19 +7,19 @@
  * frames (messages), goes through `do`, which postpones it during a stall.
  */
 
-import type { ActorId } from '../../actor/space.js';
-import type { MemberTable } from '../../base/memory/member-table.js';
-import type { Prng } from '../../base/prng.js';
-import type { Clock, Timer, TimerOptions } from '../../base/time/clock.js';
-import { EmbeddedClient } from '../../client/embedded-client.js';
-import type { ClientOptions } from '../../client/options.js';
-import type { ClientSetup } from '../../client/setup.js';
-import type { MemorySource } from '../../state-machine/reader.js';
-import { boundsOf } from './bounds.js';
-import type { SimEnvironment } from './environment.js';
-import { Inbox, type SimFrame } from './inbox.js';
-import type { SimNode } from './node.js';
-import type { Endpoint } from './wire.js';
+import type { ActorId } from '../../actor/space.ts';
+import type { MemberTable } from '../../base/memory/member-table.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Clock, Timer, TimerOptions } from '../../base/time/clock.ts';
+import { EmbeddedClient } from '../../client/embedded-client.ts';
+import type { ClientOptions } from '../../client/options.ts';
+import type { ClientSetup } from '../../client/setup.ts';
+import type { MemorySource } from '../../state-machine/reader.ts';
+import { boundsOf } from './bounds.ts';
+import type { SimEnvironment } from './environment.ts';
+import { Inbox, type SimFrame } from './inbox.ts';
+import type { SimNode } from './node.ts';
+import type { Endpoint } from './wire.ts';
 
 const wakeMsMax = 0.1;
 /** The range of delays, in ms, before a client finds out that its leases were revoked. */

@@ -9,22 +9,22 @@
  * rot and process exits.
  */
 
-import type { CallOptions, ReadOptions, SetResult, Value } from '../../api/store.js';
-import type { Prng } from '../../base/prng.js';
-import type { Client } from '../../client/client.js';
-import type { Installed, PartitionOptions } from '../../network/installed.js';
-import { cutLinks, type PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
-import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { ChangeFault } from '../faults/change.js';
-import type { SimulatedFault } from '../faults/fault.js';
-import type { FaultTarget, NodeReport, Undo } from '../faults/nemesis.js';
-import { leaderOf } from './checks/agreement.js';
-import { MemoryDisk } from './disk/disk.js';
-import { FileDisk } from './disk/file-disk.js';
-import type { SimNode } from './node.js';
-import { World } from './world.js';
+import type { CallOptions, ReadOptions, SetResult, Value } from '../../api/store.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Client } from '../../client/client.ts';
+import type { Installed, PartitionOptions } from '../../network/installed.ts';
+import { cutLinks, type PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions } from '../../network/rule.ts';
+import { type MessageRecord, recordOf } from '../../replica/records/message-record.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import type { ChangeFault } from '../faults/change.ts';
+import type { SimulatedFault } from '../faults/fault.ts';
+import type { FaultTarget, NodeReport, Undo } from '../faults/nemesis.ts';
+import { leaderOf } from './checks/agreement.ts';
+import { MemoryDisk } from './disk/disk.ts';
+import { FileDisk } from './disk/file-disk.ts';
+import type { SimNode } from './node.ts';
+import { World } from './world.ts';
 
 export class SimulatedCluster extends World implements FaultTarget {
   /** Called when a `get` or `set` has succeeded or failed. */

@@ -4,12 +4,12 @@
  * process, the network and the random generator. `World` implements this interface, and those
  * components depend on it instead of on `World` itself.
  */
-import type { Prng } from '../../base/prng.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import type { ProcessHost } from './process-host.js';
-import type { Scenario } from './scenario.js';
-import type { VirtualTime } from './virtual-time.js';
-import type { Endpoint, Wiring } from './wire.js';
+import type { Prng } from '../../base/prng.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import type { ProcessHost } from './process-host.ts';
+import type { Scenario } from './scenario.ts';
+import type { VirtualTime } from './virtual-time.ts';
+import type { Endpoint, Wiring } from './wire.ts';
 
 export interface SimEnvironment {
   readonly setup: Pick<Scenario, 'options' | 'seed'> & {

@@ -8,8 +8,8 @@
  * put a sender on hold, which leaves that sender's bulk frames queued and so applies backpressure
  * to it.
  */
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
 
 /** A frame that is in flight or waiting in a mailbox. */
 export interface SimFrame extends Frame {

@@ -6,10 +6,10 @@
  * exits.
  */
 
-import type { Prng } from '../../base/prng.js';
-import { failoverCandidate } from '../../replica/failover.js';
-import type { SimNode } from './node.js';
-import type { VirtualTime } from './virtual-time.js';
+import type { Prng } from '../../base/prng.ts';
+import { failoverCandidate } from '../../replica/failover.ts';
+import type { SimNode } from './node.ts';
+import type { VirtualTime } from './virtual-time.ts';
 
 /** The part of the simulator's `World` that the notifications use. */
 interface NotifiedWorld {

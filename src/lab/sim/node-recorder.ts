@@ -4,10 +4,10 @@
  * only reads the nodes, so it has no effect on the run.
  */
 
-import type { SimNode } from './node.js';
-import type { Probe } from './recording/probe.js';
-import type { Trace } from './trace.js';
-import type { VirtualTime } from './virtual-time.js';
+import type { SimNode } from './node.ts';
+import type { Probe } from './recording/probe.ts';
+import type { Trace } from './trace.ts';
+import type { VirtualTime } from './virtual-time.ts';
 
 export class NodeRecorder {
   readonly #time: VirtualTime;

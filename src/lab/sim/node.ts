@@ -11,23 +11,23 @@
  * from what the disk retained.
  */
 
-import type { ActorId, Space } from '../../actor/space.js';
-import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
-import type { Prng } from '../../base/prng.js';
-import type { Timer } from '../../base/time/clock.js';
-import type { RaftMembership } from '../../raft/index.js';
-import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
-import type { DigestReport } from '../../replica/corruption/digest-tally.js';
-import { isStorageFailure } from '../../replica/node/node-storage.js';
-import { Timekeeper } from '../../replica/node/timekeeper.js';
-import { MachineHost } from '../../state-machine/machine-host.js';
-import { reserveStoreMemory } from '../../state-machine/memory/memory.js';
-import type { Storage } from '../../storage/storage.js';
-import type { Disk } from './disk/disk.js';
-import type { SimEnvironment } from './environment.js';
-import { Inbox, type SimFrame } from './inbox.js';
-import { recordOf } from './scenario.js';
-import { LocalClock } from './virtual-time.js';
+import type { ActorId, Space } from '../../actor/space.ts';
+import type { MemberRow, MemberTable } from '../../base/memory/member-table.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Timer } from '../../base/time/clock.ts';
+import type { RaftMembership } from '../../raft/index.ts';
+import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.ts';
+import type { DigestReport } from '../../replica/corruption/digest-tally.ts';
+import { isStorageFailure } from '../../replica/node/node-storage.ts';
+import { Timekeeper } from '../../replica/node/timekeeper.ts';
+import { MachineHost } from '../../state-machine/machine-host.ts';
+import { reserveStoreMemory } from '../../state-machine/memory/memory.ts';
+import type { Storage } from '../../storage/storage.ts';
+import type { Disk } from './disk/disk.ts';
+import type { SimEnvironment } from './environment.ts';
+import { Inbox, type SimFrame } from './inbox.ts';
+import { recordOf } from './scenario.ts';
+import { LocalClock } from './virtual-time.ts';
 
 /**
  * The default address space for a node's keys. It is small, because runs are short and numerous.

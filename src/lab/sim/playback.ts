@@ -12,22 +12,22 @@
  * committed entries that never change, and equal states on all nodes.
  */
 
-import type { Lane } from '../../actor/mailbox/link.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import { createMemberTable } from '../../base/memory/member-table.js';
-import { type BootedReplica, bootReplica } from '../../replica/boot.js';
-import type { Channel, Exchange } from '../../replica/channel.js';
+import type { Lane } from '../../actor/mailbox/link.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import { createMemberTable } from '../../base/memory/member-table.ts';
+import { type BootedReplica, bootReplica } from '../../replica/boot.ts';
+import type { Channel, Exchange } from '../../replica/channel.ts';
 import {
   type BeginRecord,
   type InputRecord,
   type LoggedFrame,
   restoreContents,
   stateOf,
-} from '../../replica/input-log/input-log.js';
-import { createMemory, openMemoryStorage, type Storage } from '../../storage/index.js';
-import { ClusterHistory } from './checks/cluster-history.js';
-import type { PlaybackProbe } from './recording/playback-probe.js';
+} from '../../replica/input-log/input-log.ts';
+import { createMemory, openMemoryStorage, type Storage } from '../../storage/index.ts';
+import { ClusterHistory } from './checks/cluster-history.ts';
+import type { PlaybackProbe } from './recording/playback-probe.ts';
 
 /** One record of an input log, together with the log's name and the record's line number. */
 export interface LoggedLine {

@@ -6,7 +6,7 @@
  * its monotonic clock restarts at 0 when the machine reboots. Both clocks are derived from virtual
  * time. All jumps and downtimes are recorded, so that the checks on key expiry can allow for them.
  */
-import type { VirtualTime } from './virtual-time.js';
+import type { VirtualTime } from './virtual-time.ts';
 
 /**
  * The wall-clock time at the start of a scenario, in ms since 1970. It is large enough to be set

@@ -7,19 +7,19 @@
  * processes write the invocation and completion of each call to one `HistoryWriter`. A call
  * completes as `ok`, as `fail` (it certainly had no effect) or as `info` (its outcome is unknown).
  */
-import type { ReadOptions } from '../../api/store.js';
-import { type HistoryEvent, keyUsed, noTtl, precondition } from '../check/event.js';
-import type { Json } from '../check/json.js';
-import { Caller } from '../faults/caller.js';
-import { interrupted } from '../faults/early-end.js';
-import type { OperationResponse, Request } from '../faults/request.js';
-import { breakLockRequest, type Fence, fenced } from '../faults/safe-calls.js';
-import type { UnknownOutcome } from '../faults/unknown-outcome.js';
-import { keysEnd } from '../faults/workload.js';
-import { UnsettledCalls } from './checks/unsettled-calls.js';
-import type { SimClient } from './client.js';
-import type { PlannedOperation, Scenario } from './scenario.js';
-import type { World } from './world.js';
+import type { ReadOptions } from '../../api/store.ts';
+import { type HistoryEvent, keyUsed, noTtl, precondition } from '../check/event.ts';
+import type { Json } from '../check/json.ts';
+import { Caller } from '../faults/caller.ts';
+import { interrupted } from '../faults/early-end.ts';
+import type { OperationResponse, Request } from '../faults/request.ts';
+import { breakLockRequest, type Fence, fenced } from '../faults/safe-calls.ts';
+import type { UnknownOutcome } from '../faults/unknown-outcome.ts';
+import { keysEnd } from '../faults/workload.ts';
+import { UnsettledCalls } from './checks/unsettled-calls.ts';
+import type { SimClient } from './client.ts';
+import type { PlannedOperation, Scenario } from './scenario.ts';
+import type { World } from './world.ts';
 
 /** Errors that the workload provokes on purpose, and that are not `RAFT_` codes. */
 const workloadErrors: readonly string[] = [precondition, keyUsed, noTtl, interrupted];

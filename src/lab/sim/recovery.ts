@@ -7,15 +7,15 @@
  * Some runs have an _observer_, an extra client that watches all keys except those of locks, and
  * records each change.
  */
-import { keysEnd } from '../faults/workload.js';
-import { convergenceProblem } from './checks/agreement.js';
-import { leftovers } from './checks/leftovers.js';
-import type { KeyObserver } from './checks/observer.js';
-import type { OpenCall } from './checks/unsettled-calls.js';
-import type { SimulatedCluster } from './cluster.js';
-import { ClientProcess, type HistoryWriter } from './process.js';
-import type { Programs } from './programs/programs.js';
-import type { Scenario } from './scenario.js';
+import { keysEnd } from '../faults/workload.ts';
+import { convergenceProblem } from './checks/agreement.ts';
+import { leftovers } from './checks/leftovers.ts';
+import type { KeyObserver } from './checks/observer.ts';
+import type { OpenCall } from './checks/unsettled-calls.ts';
+import type { SimulatedCluster } from './cluster.ts';
+import { ClientProcess, type HistoryWriter } from './process.ts';
+import type { Programs } from './programs/programs.ts';
+import type { Scenario } from './scenario.ts';
 
 const pollIntervalMs = 20;
 

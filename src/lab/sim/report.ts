@@ -2,9 +2,9 @@
  * Formats a failing simulator scenario for `balsa sim shrink`, in two forms: the source of a
  * regression test, and a condensed timeline of the events that led to the invariant violation.
  */
-import type { Scenario } from './scenario.js';
-import { runScenario } from './simulation.js';
-import type { Violation } from './world.js';
+import type { Scenario } from './scenario.ts';
+import { runScenario } from './simulation.ts';
+import type { Violation } from './world.ts';
 
 /**
  * Returns the source of an ava test for `test/lab/sim/` that fails as long as the scenario violates

@@ -7,17 +7,17 @@
  * seeds, and `simulation.ts` runs them.
  */
 
-import type { Consistency } from '../../protocol/frames.js';
-import type { ReplicaRecord, StoreOptions } from '../../replica/boot.js';
-import { snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
-import type { OperationName } from '../check/fields.js';
-import type { EarlyEnd } from '../faults/early-end.js';
-import type { PlannedFault } from '../faults/fault.js';
-import type { Request } from '../faults/request.js';
-import { boundsOf, type SimBounds } from './bounds.js';
-import type { PlannedOrder } from './coordinator/order.js';
-import type { DiskSizes } from './disk/disk.js';
-import type { Endpoint } from './wire.js';
+import type { Consistency } from '../../protocol/frames.ts';
+import type { ReplicaRecord, StoreOptions } from '../../replica/boot.ts';
+import { snapshotBytesFor, withReserve } from '../../state-machine/capacity.ts';
+import type { OperationName } from '../check/fields.ts';
+import type { EarlyEnd } from '../faults/early-end.ts';
+import type { PlannedFault } from '../faults/fault.ts';
+import type { Request } from '../faults/request.ts';
+import { boundsOf, type SimBounds } from './bounds.ts';
+import type { PlannedOrder } from './coordinator/order.ts';
+import type { DiskSizes } from './disk/disk.ts';
+import type { Endpoint } from './wire.ts';
 
 /** One simulator run. Times are in virtual ms since the run started, and ticks are Raft ticks. */
 export interface Scenario {

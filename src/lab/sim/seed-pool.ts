@@ -4,9 +4,9 @@
  * number that determines one simulated run, with its cluster, load and faults.
  */
 import { Piscina } from 'piscina';
-import { withoutPreloads } from '../../actor/supervisor/preloads.js';
-import { builtFile, poolOptions } from '../../built-file.js';
-import type { SeedReport, SeedsTask } from './simulation.js';
+import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
+import { builtFile, poolOptions } from '../../built-file.ts';
+import type { SeedReport, SeedsTask } from './simulation.ts';
 
 export interface SeedRange {
   readonly first: number;

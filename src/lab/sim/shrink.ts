@@ -8,12 +8,12 @@
  * different seeds for the run's own random choices, such as latencies. The planned faults and calls
  * do not depend on that seed.
  */
-import type { FaultSpec, PlannedFault } from '../faults/fault.js';
-import type { SimBounds } from './bounds.js';
-import type { PlannedOperation, Scenario } from './scenario.js';
-import { type RunResult, runScenario } from './simulation.js';
-import { withoutBound } from './swarm/bound-swarm.js';
-import type { Violation } from './world.js';
+import type { FaultSpec, PlannedFault } from '../faults/fault.ts';
+import type { SimBounds } from './bounds.ts';
+import type { PlannedOperation, Scenario } from './scenario.ts';
+import { type RunResult, runScenario } from './simulation.ts';
+import { withoutBound } from './swarm/bound-swarm.ts';
+import type { Violation } from './world.ts';
 
 export interface ShrinkOptions {
   /** The maximum number of simulation runs to spend. Default: 2,000. */

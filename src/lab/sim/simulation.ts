@@ -27,21 +27,21 @@
  * 7. Checking. The history that the clients observed must be linearizable.
  */
 
-import type { HistoryEvent } from '../check/event.js';
-import { Nemesis } from '../faults/nemesis.js';
-import { faultEvent } from '../recording/events.js';
-import { lostCalls } from './checks/lost-calls.js';
-import { KeyObserver } from './checks/observer.js';
-import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
-import { SimulatedCluster } from './cluster.js';
-import { OrderRunner } from './coordinator/order-runner.js';
-import { ClientProcess, HistoryWriter } from './process.js';
-import { Programs } from './programs/programs.js';
-import type { Probe } from './recording/probe.js';
-import { Recovery } from './recovery.js';
-import type { PlannedOperation, Scenario } from './scenario.js';
-import { drawScenario, type SwarmKind } from './swarm/swarm.js';
-import type { Violation } from './world.js';
+import type { HistoryEvent } from '../check/event.ts';
+import { Nemesis } from '../faults/nemesis.ts';
+import { faultEvent } from '../recording/events.ts';
+import { lostCalls } from './checks/lost-calls.ts';
+import { KeyObserver } from './checks/observer.ts';
+import { type HistoryVerdict, verdictOf } from './checks/verdict.ts';
+import { SimulatedCluster } from './cluster.ts';
+import { OrderRunner } from './coordinator/order-runner.ts';
+import { ClientProcess, HistoryWriter } from './process.ts';
+import { Programs } from './programs/programs.ts';
+import type { Probe } from './recording/probe.ts';
+import { Recovery } from './recovery.ts';
+import type { PlannedOperation, Scenario } from './scenario.ts';
+import { drawScenario, type SwarmKind } from './swarm/swarm.ts';
+import type { Violation } from './world.ts';
 
 /** The outcome of running one scenario. */
 export interface RunResult {

@@ -6,11 +6,11 @@
  * On request, the trace also emits readable lines (`balsa sim replay --trace`).
  */
 
-import { clientFrame } from '../../protocol/frames.js';
-import type { Message } from '../../raft/index.js';
-import { decodeMessage, frameName } from '../../replica/wire.js';
-import type { SimFrame } from './inbox.js';
-import type { SimNode } from './node.js';
+import { clientFrame } from '../../protocol/frames.ts';
+import type { Message } from '../../raft/index.ts';
+import { decodeMessage, frameName } from '../../replica/wire.ts';
+import type { SimFrame } from './inbox.ts';
+import type { SimNode } from './node.ts';
 
 export class Trace {
   readonly #sink: ((line: string) => void) | undefined;

@@ -5,8 +5,8 @@
  * Timers that are due at the same time fire in the order in which they were set, which keeps runs
  * deterministic.
  */
-import type { Clock, Timer } from '../../base/time/clock.js';
-import { DueHeap } from '../../base/time/due-heap.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import { DueHeap } from '../../base/time/due-heap.ts';
 
 /**
  * A scheduled timer. Disposing of it clears `run`, and the heap drops it when it reaches the top.

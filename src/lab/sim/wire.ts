@@ -12,14 +12,14 @@
  * A link has limited capacity and rejects frames when it is full. As between real threads, every
  * frame has its own bytes, so a sender cannot modify what was received.
  */
-import type { Lane, Refusal } from '../../actor/mailbox/link.js';
-import { type ActorId, allocateSpace, Space, supervisorId } from '../../actor/space.js';
-import type { ClientLink } from '../../client/client-actor.js';
-import { Network } from '../../network/network.js';
-import type { Channel } from '../../replica/channel.js';
-import { decodeMessage, frameName } from '../../replica/wire.js';
-import type { SimFrame } from './inbox.js';
-import type { VirtualTime } from './virtual-time.js';
+import type { Lane, Refusal } from '../../actor/mailbox/link.ts';
+import { type ActorId, allocateSpace, Space, supervisorId } from '../../actor/space.ts';
+import type { ClientLink } from '../../client/client-actor.ts';
+import { Network } from '../../network/network.ts';
+import type { Channel } from '../../replica/channel.ts';
+import { decodeMessage, frameName } from '../../replica/wire.ts';
+import type { SimFrame } from './inbox.ts';
+import type { VirtualTime } from './virtual-time.ts';
 
 /** A network endpoint: the name of a node or client, and its actor id. */
 export interface Endpoint {

@@ -3,10 +3,10 @@
  * clients to create, the seed and the clock, and what to check and record during the run.
  */
 
-import type { Machine } from '../../protocol/custom-machine.js';
-import type { Probe } from './recording/probe.js';
-import type { ScenarioOptions } from './scenario.js';
-import type { VirtualTime } from './virtual-time.js';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import type { Probe } from './recording/probe.ts';
+import type { ScenarioOptions } from './scenario.ts';
+import type { VirtualTime } from './virtual-time.ts';
 
 export interface WorldOptions {
   readonly seed: number;

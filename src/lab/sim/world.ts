@@ -11,29 +11,29 @@
  * The first invariant violation passed to `report` stops the loop.
  */
 
-import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
-import { Prng } from '../../base/prng.js';
-import { untilSettled } from '../../base/time/microtasks.js';
-import type { ReportedMembership } from '../../cluster/membership/member-list.js';
-import type { MemberChange } from '../../raft/index.js';
-import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
-import type { Report } from './checks/cluster-history.js';
-import { Invariants } from './checks/invariants.js';
-import { type ClientWorld, SimClient } from './client.js';
-import { createDisk } from './disk/create-disk.js';
-import type { Disk } from './disk/disk.js';
-import type { StorageObserver } from './disk/storage-incarnation.js';
-import type { SimFrame } from './inbox.js';
-import { notifyOfLeaderDeath } from './leader-death.js';
-import { Operators } from './members/operators.js';
-import { NodeSlots } from './members/slots.js';
-import { type NodeWorld, SimNode } from './node.js';
-import { NodeRecorder } from './node-recorder.js';
-import { ProcessHost } from './process-host.js';
-import { nodeText, Trace } from './trace.js';
-import { VirtualTime } from './virtual-time.js';
-import { type Endpoint, Wiring } from './wire.js';
-import type { WorldOptions } from './world-options.js';
+import type { MemberRow, MemberTable } from '../../base/memory/member-table.ts';
+import { Prng } from '../../base/prng.ts';
+import { untilSettled } from '../../base/time/microtasks.ts';
+import type { ReportedMembership } from '../../cluster/membership/member-list.ts';
+import type { MemberChange } from '../../raft/index.ts';
+import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.ts';
+import type { Report } from './checks/cluster-history.ts';
+import { Invariants } from './checks/invariants.ts';
+import { type ClientWorld, SimClient } from './client.ts';
+import { createDisk } from './disk/create-disk.ts';
+import type { Disk } from './disk/disk.ts';
+import type { StorageObserver } from './disk/storage-incarnation.ts';
+import type { SimFrame } from './inbox.ts';
+import { notifyOfLeaderDeath } from './leader-death.ts';
+import { Operators } from './members/operators.ts';
+import { NodeSlots } from './members/slots.ts';
+import { type NodeWorld, SimNode } from './node.ts';
+import { NodeRecorder } from './node-recorder.ts';
+import { ProcessHost } from './process-host.ts';
+import { nodeText, Trace } from './trace.ts';
+import { VirtualTime } from './virtual-time.ts';
+import { type Endpoint, Wiring } from './wire.ts';
+import type { WorldOptions } from './world-options.ts';
 
 /** A violated invariant. */
 export interface Violation {

@@ -2,12 +2,12 @@
  * Counts, across the seeds of one `simulate` call, which store calls the application made and what
  * the random faults did to each. The result tells the user how much a pass means.
  */
-import { counted } from '../../base/format/figures.js';
-import { printable } from '../../base/runtime/printable.js';
-import { type BegunCall, featureOf, valueText } from './calls/call.js';
-import { isOfUnnamedMachine, keysOf, namedCalls } from './calls/call-table.js';
-import type { InjectionPoint } from './faults/injection-points.js';
-import type { CallOutcome, Variant } from './faults/variants.js';
+import { counted } from '../../base/format/figures.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { type BegunCall, featureOf, valueText } from './calls/call.ts';
+import { isOfUnnamedMachine, keysOf, namedCalls } from './calls/call-table.ts';
+import type { InjectionPoint } from './faults/injection-points.ts';
+import type { CallOutcome, Variant } from './faults/variants.ts';
 
 /** One place in your code that calls the store, and the faults that `simulate` tried there. */
 export interface CoveredCall {

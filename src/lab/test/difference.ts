@@ -6,9 +6,9 @@
  * from state that the application keeps in a module, or from a library that saved the real
  * `Math.random` or `Date.now` before the simulator could replace them.
  */
-import { clientText, type EndedCall } from './calls/call.js';
-import type { SeedResult } from './seed.js';
-import { messageOf, originText } from './simulation-error.js';
+import { clientText, type EndedCall } from './calls/call.ts';
+import type { SeedResult } from './seed.ts';
+import { messageOf, originText } from './simulation-error.ts';
 
 export interface Difference {
   /**

@@ -4,19 +4,19 @@
  * faults and fewer switches between clients, for as long as it still fails. It is then run once
  * more to record its calls and, if requested, a replay page.
  */
-import { isRaftError } from '../../base/errors.js';
-import { mainProcess } from '../../base/time/clock.js';
-import { importOrderHint, pendingTimerHint } from './difference.js';
-import { writePage } from './page.js';
-import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
-import { type Schedule, scheduleOf, shrink } from './shrink.js';
+import { isRaftError } from '../../base/errors.ts';
+import { mainProcess } from '../../base/time/clock.ts';
+import { importOrderHint, pendingTimerHint } from './difference.ts';
+import { writePage } from './page.ts';
+import { runSeed, type SeedResult, type SimulatedTest } from './seed.ts';
+import { type Schedule, scheduleOf, shrink } from './shrink.ts';
 import {
   failureText,
   isAvaFailure,
   type SimulationError,
   simulationError,
-} from './simulation-error.js';
-import type { RecordingLevel, SimulationSetup } from './test-bed.js';
+} from './simulation-error.ts';
+import type { RecordingLevel, SimulationSetup } from './test-bed.ts';
 
 export interface FailedSeed {
   readonly seed: number;

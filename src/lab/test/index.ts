@@ -19,18 +19,18 @@
  * 6. `machines/` checks the user's custom state machines for nondeterminism.
  */
 
-export type { CoveredCall, SimulationCoverage } from './coverage.js';
-export type { FaultName } from './faults/names.js';
-export type { CallOutcome } from './faults/variants.js';
-export type { SimulateOptions } from './options.js';
-export type { SimulatedTest } from './seed.js';
-export type { ClientFault, ClientFaultOptions, Sim } from './sim.js';
-export type { SimCluster } from './sim-cluster.js';
-export { type SimulationReport, simulate } from './simulate.js';
-export type { SimulationError } from './simulation-error.js';
+export type { CoveredCall, SimulationCoverage } from './coverage.ts';
+export type { FaultName } from './faults/names.ts';
+export type { CallOutcome } from './faults/variants.ts';
+export type { SimulateOptions } from './options.ts';
+export type { SimulatedTest } from './seed.ts';
+export type { ClientFault, ClientFaultOptions, Sim } from './sim.ts';
+export type { SimCluster } from './sim-cluster.ts';
+export { type SimulationReport, simulate } from './simulate.ts';
+export type { SimulationError } from './simulation-error.ts';
 export {
   createTestCluster,
   type Teardown,
   type TestCluster,
   type TestClusterOptions,
-} from './test-cluster.js';
+} from './test-cluster.ts';

@@ -5,10 +5,10 @@
  * A long run is cut down to the calls that are likely to explain the failure: those around a fault
  * or a switch between clients, and the last ones.
  */
-import { counted } from '../../base/format/figures.js';
-import { printable } from '../../base/runtime/printable.js';
-import type { EndedCall } from './calls/call.js';
-import type { LoggedFault } from './faults/fault-log.js';
+import { counted } from '../../base/format/figures.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import type { EndedCall } from './calls/call.ts';
+import type { LoggedFault } from './faults/fault-log.ts';
 
 const callsMax = 30;
 /** The number of calls at the end of the run that are always shown. */

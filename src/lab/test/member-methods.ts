@@ -6,19 +6,19 @@
  * without a timeout.
  */
 
-import { tryOrUndefined } from '../../base/errors.js';
-import { isRecord } from '../../base/options/fields.js';
-import { checkOptions, flag, optionError } from '../../base/options/options.js';
-import { sleep } from '../../base/time/clock.js';
-import type { FaultResolver } from '../../cluster/faults/fault-resolver.js';
-import { MemberChanges } from '../../cluster/membership/member-changes.js';
-import { MemberList } from '../../cluster/membership/member-list.js';
-import { newNodeName } from '../../cluster/membership/options.js';
-import type { Selector } from '../../network/selector.js';
-import { CoordinatorThread } from '../sim/coordinator/coordinator-thread.js';
-import { SimulatedHost } from '../sim/coordinator/simulated-host.js';
-import type { StoreCluster } from './stores/store-cluster.js';
-import type { TestBed } from './test-bed.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { isRecord } from '../../base/options/fields.ts';
+import { checkOptions, flag, optionError } from '../../base/options/options.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { FaultResolver } from '../../cluster/faults/fault-resolver.ts';
+import { MemberChanges } from '../../cluster/membership/member-changes.ts';
+import { MemberList } from '../../cluster/membership/member-list.ts';
+import { newNodeName } from '../../cluster/membership/options.ts';
+import type { Selector } from '../../network/selector.ts';
+import { CoordinatorThread } from '../sim/coordinator/coordinator-thread.ts';
+import { SimulatedHost } from '../sim/coordinator/simulated-host.ts';
+import type { StoreCluster } from './stores/store-cluster.ts';
+import type { TestBed } from './test-bed.ts';
 
 /** The membership methods, which are documented on `SimCluster`. */
 interface MemberMethods {

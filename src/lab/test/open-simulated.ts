@@ -5,21 +5,21 @@
  */
 
 import { resolve } from 'node:path';
-import { isAddress } from '../../base/options/address.js';
-import { checkOption, flag, type Option, optionError } from '../../base/options/options.js';
-import { newCluster, runningStore } from '../../base/runtime/simulated.js';
-import type { Client } from '../../client/client.js';
-import { checkDirectoryName, withoutMemoryName } from '../../cluster/data-dir-names.js';
-import { clusterOptions } from '../../cluster/options.js';
-import { rejectSharedOption, sharedWithoutDirectory } from '../../cluster/other-processes.js';
-import type { ClusterOptions } from '../../cluster/public-options.js';
-import { membersOfUrl, resolveEtcdOptions } from '../../etcd/options.js';
-import { trackedStore } from './calls/tracked-store.js';
-import { requestedEtcd } from './stores/etcd-target.js';
-import type { EmbeddedRequest } from './stores/locations.js';
-import type { StoreCluster } from './stores/store-cluster.js';
-import type { TestBed } from './test-bed.js';
-import type { SimThread, StoreSettings } from './thread.js';
+import { isAddress } from '../../base/options/address.ts';
+import { checkOption, flag, type Option, optionError } from '../../base/options/options.ts';
+import { newCluster, runningStore } from '../../base/runtime/simulated.ts';
+import type { Client } from '../../client/client.ts';
+import { checkDirectoryName, withoutMemoryName } from '../../cluster/data-dir-names.ts';
+import { clusterOptions } from '../../cluster/options.ts';
+import { rejectSharedOption, sharedWithoutDirectory } from '../../cluster/other-processes.ts';
+import type { ClusterOptions } from '../../cluster/public-options.ts';
+import { membersOfUrl, resolveEtcdOptions } from '../../etcd/options.ts';
+import { trackedStore } from './calls/tracked-store.ts';
+import { requestedEtcd } from './stores/etcd-target.ts';
+import type { EmbeddedRequest } from './stores/locations.ts';
+import type { StoreCluster } from './stores/store-cluster.ts';
+import type { TestBed } from './test-bed.ts';
+import type { SimThread, StoreSettings } from './thread.ts';
 
 type Given = Readonly<Record<string, unknown>>;
 

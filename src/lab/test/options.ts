@@ -3,7 +3,7 @@
  * documentation, defaults and valid ranges. `settingsOf` validates them and expands fault groups
  * such as `all` into individual faults.
  */
-import { type CodecName, codecOption } from '../../api/codec.js';
+import { type CodecName, codecOption } from '../../api/codec.ts';
 import {
   abortSignal,
   checkOption,
@@ -20,15 +20,15 @@ import {
   optional,
   optionError,
   text,
-} from '../../base/options/options.js';
-import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
+} from '../../base/options/options.ts';
+import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.ts';
 import {
   type FaultGroup,
   type FaultName,
   faultNames,
   faultsNamedBy,
   isEtcdFault,
-} from './faults/names.js';
+} from './faults/names.ts';
 
 /** The options of `simulate`, which tests your code under random faults. All are optional. */
 export interface SimulateOptions {

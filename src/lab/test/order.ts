@@ -13,8 +13,8 @@
  * `waitMsMax`. In the remaining seeds the clients run freely, over a slower network, so that calls
  * overlap.
  */
-import { Prng } from '../../base/prng.js';
-import type { Clock } from '../../base/time/clock.js';
+import { Prng } from '../../base/prng.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 /** The decision that a client gives up its turn before it sends a request. */
 export interface Preemption {

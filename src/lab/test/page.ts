@@ -5,12 +5,12 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import type { Json } from '../check/json.js';
-import { webPage } from '../check/page/web-page.js';
-import { loadEvents } from '../recording/events.js';
-import type { PageData } from '../recording/live.js';
-import type { Recording } from '../recording/recording.js';
-import type { TestBed } from './test-bed.js';
+import type { Json } from '../check/json.ts';
+import { webPage } from '../check/page/web-page.ts';
+import { loadEvents } from '../recording/events.ts';
+import type { PageData } from '../recording/live.ts';
+import type { Recording } from '../recording/recording.ts';
+import type { TestBed } from './test-bed.ts';
 
 /** The longest run that gets a load chart. The chart of a longer run would be mostly empty. */
 const chartMsMax = 3_600_000;

@@ -7,7 +7,7 @@
  * to half the time since the last fault, which lets a client wait for days of virtual time in a few
  * steps. Any fault restores the normal interval.
  */
-import type { Clock, Timer } from '../../base/time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.ts';
 
 interface Poll {
   readonly usualMs: number;

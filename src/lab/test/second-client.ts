@@ -5,11 +5,11 @@
  * opens a store with different settings, that store needs a separate client, which must still
  * suffer the same faults as the thread.
  */
-import { SimClient, type SimClientOptions } from '../sim/client.js';
-import type { SimFrame } from '../sim/inbox.js';
-import type { Endpoint } from '../sim/wire.js';
-import type { World } from '../sim/world.js';
-import type { SimThread } from './thread.js';
+import { SimClient, type SimClientOptions } from '../sim/client.ts';
+import type { SimFrame } from '../sim/inbox.ts';
+import type { Endpoint } from '../sim/wire.ts';
+import type { World } from '../sim/world.ts';
+import type { SimThread } from './thread.ts';
 
 /**
  * A client that shares its thread's network name, and is paused or crashed whenever the thread is.

@@ -8,28 +8,28 @@
  * more. Finally it checks the user's custom state machines, if there are any.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { nextTurn, systemClock } from '../../base/time/clock.js';
-import type { Recording } from '../recording/recording.js';
-import { inside } from './ambient/ambient.js';
-import type { BegunCall, EndedCall } from './calls/call.js';
-import type { DrawnFault } from './faults/drawn-fault.js';
-import { noFaults } from './faults/fault-hooks.js';
-import { FaultLog } from './faults/fault-log.js';
-import { type FaultSetup, SeededFaults } from './faults/seeded-faults.js';
-import { interleavingOf } from './interleaving.js';
-import type { Pace, Preemption } from './order.js';
-import { recordingOf } from './page.js';
-import { type Sim, simOf } from './sim.js';
+import { RaftError } from '../../base/errors.ts';
+import { nextTurn, systemClock } from '../../base/time/clock.ts';
+import type { Recording } from '../recording/recording.ts';
+import { inside } from './ambient/ambient.ts';
+import type { BegunCall, EndedCall } from './calls/call.ts';
+import type { DrawnFault } from './faults/drawn-fault.ts';
+import { noFaults } from './faults/fault-hooks.ts';
+import { FaultLog } from './faults/fault-log.ts';
+import { type FaultSetup, SeededFaults } from './faults/seeded-faults.ts';
+import { interleavingOf } from './interleaving.ts';
+import type { Pace, Preemption } from './order.ts';
+import { recordingOf } from './page.ts';
+import { type Sim, simOf } from './sim.ts';
 import {
   causeChain,
   failureText,
   isAvaFailure,
   messageOf,
   originText,
-} from './simulation-error.js';
-import { isDeadlocked, realWorkOf, stuckError } from './stuck.js';
-import { type RunSetup, type SimulationSetup, TestBed } from './test-bed.js';
+} from './simulation-error.ts';
+import { isDeadlocked, realWorkOf, stuckError } from './stuck.ts';
+import { type RunSetup, type SimulationSetup, TestBed } from './test-bed.ts';
 
 /**
  * The test function that `simulate` runs once for each random seed. The test fails for that seed if

@@ -3,9 +3,9 @@
  * faults until every remaining fault is needed, and then does the same with the preemptions that
  * switch between clients (`order.ts`). The error message then shows only what matters.
  */
-import { listedFaults } from './faults/drawn-fault.js';
-import { listedPace, type Pace, paceOf } from './order.js';
-import type { SeedPlan, SeedResult } from './seed.js';
+import { listedFaults } from './faults/drawn-fault.ts';
+import { listedPace, type Pace, paceOf } from './order.ts';
+import type { SeedPlan, SeedResult } from './seed.ts';
 
 /** The faults and the timing of one run. */
 export type Schedule = Pick<SeedPlan, 'faults' | 'pace'>;

@@ -3,25 +3,25 @@
  * simulated cluster. It is a store client for the test's own reads and writes, extended with the
  * fault injection and membership methods of a live `Cluster`.
  */
-import { RaftError } from '../../base/errors.js';
-import type { Client } from '../../client/client.js';
-import type { OrClient, WithClients } from '../../cluster/faults/client-objects.js';
-import { FaultResolver } from '../../cluster/faults/fault-resolver.js';
-import type { Fault } from '../../cluster/faults/network-faults.js';
-import type { CrashOptions } from '../../cluster/faults/node-faults.js';
-import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions, Rule } from '../../network/rule.js';
-import type { Selector } from '../../network/selector.js';
-import type { NodeReport } from '../faults/nemesis.js';
-import { trackedStore } from './calls/tracked-store.js';
-import type { FaultLog } from './faults/fault-log.js';
-import { ManualNetworkFaults } from './faults/manual-network-faults.js';
-import { ManualNodeFaults } from './faults/manual-node-faults.js';
-import { memberMethodsOf } from './member-methods.js';
-import { openSimulated } from './open-simulated.js';
-import type { StoreCluster } from './stores/store-cluster.js';
-import type { TestBed } from './test-bed.js';
+import { RaftError } from '../../base/errors.ts';
+import type { Client } from '../../client/client.ts';
+import type { OrClient, WithClients } from '../../cluster/faults/client-objects.ts';
+import { FaultResolver } from '../../cluster/faults/fault-resolver.ts';
+import type { Fault } from '../../cluster/faults/network-faults.ts';
+import type { CrashOptions } from '../../cluster/faults/node-faults.ts';
+import type { PartitionOptions, ReleaseOptions } from '../../network/installed.ts';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions, Rule } from '../../network/rule.ts';
+import type { Selector } from '../../network/selector.ts';
+import type { NodeReport } from '../faults/nemesis.ts';
+import { trackedStore } from './calls/tracked-store.ts';
+import type { FaultLog } from './faults/fault-log.ts';
+import { ManualNetworkFaults } from './faults/manual-network-faults.ts';
+import { ManualNodeFaults } from './faults/manual-node-faults.ts';
+import { memberMethodsOf } from './member-methods.ts';
+import { openSimulated } from './open-simulated.ts';
+import type { StoreCluster } from './stores/store-cluster.ts';
+import type { TestBed } from './test-bed.ts';
 
 /**
  * The simulated cluster in a `simulate` test (`sim.cluster`). Like a real `Cluster`, it has methods

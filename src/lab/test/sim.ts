@@ -14,18 +14,18 @@ import {
   optional,
   optionError,
   text,
-} from '../../base/options/options.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import { unscoped } from '../../base/runtime/scope.js';
-import type { Client } from '../../client/client.js';
-import { inside } from './ambient/ambient.js';
-import { type CallSite, callSiteOf } from './calls/call-site.js';
-import { trackedStore } from './calls/tracked-store.js';
-import { ClientFaults } from './faults/client-faults.js';
-import type { FaultLog, Heal } from './faults/fault-log.js';
-import { type SimCluster, simClusterOf } from './sim-cluster.js';
-import type { TestBed } from './test-bed.js';
-import type { SimThread } from './thread.js';
+} from '../../base/options/options.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import { unscoped } from '../../base/runtime/scope.ts';
+import type { Client } from '../../client/client.ts';
+import { inside } from './ambient/ambient.ts';
+import { type CallSite, callSiteOf } from './calls/call-site.ts';
+import { trackedStore } from './calls/tracked-store.ts';
+import { ClientFaults } from './faults/client-faults.ts';
+import type { FaultLog, Heal } from './faults/fault-log.ts';
+import { type SimCluster, simClusterOf } from './sim-cluster.ts';
+import type { TestBed } from './test-bed.ts';
+import type { SimThread } from './thread.ts';
 
 /**
  * The object that `simulate` passes to the test function, for running application code as simulated

@@ -8,26 +8,26 @@
  * deterministic. At the end it checks that the passing seeds mean something: that faults reached
  * the calls, and that the expected situations occurred.
  */
-import { counted } from '../../base/format/figures.js';
-import { callback, checkOption, optionError } from '../../base/options/options.js';
-import { assertNodeJs } from '../../base/runtime/engine.js';
-import { mainProcess } from '../../base/time/clock.js';
-import { installAmbient } from './ambient/ambient.js';
-import { current } from './ambient/context.js';
-import { assertTimersAreVirtual } from './ambient/self-check.js';
-import { Coverage, coverageText, type SimulationCoverage } from './coverage.js';
-import { differenceOf } from './difference.js';
-import { explain } from './explain.js';
-import { listedFaults } from './faults/drawn-fault.js';
-import type { FaultName } from './faults/names.js';
-import { FaultPlan } from './faults/plan.js';
-import { Survey } from './faults/survey.js';
-import { withMachineChecks } from './machines/machine-set.js';
-import { type SimulateOptions, settingsOf } from './options.js';
-import { paceOf } from './order.js';
-import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
-import { errorWithoutFaults } from './simulation-error.js';
-import type { SimulationSetup } from './test-bed.js';
+import { counted } from '../../base/format/figures.ts';
+import { callback, checkOption, optionError } from '../../base/options/options.ts';
+import { assertNodeJs } from '../../base/runtime/engine.ts';
+import { mainProcess } from '../../base/time/clock.ts';
+import { installAmbient } from './ambient/ambient.ts';
+import { current } from './ambient/context.ts';
+import { assertTimersAreVirtual } from './ambient/self-check.ts';
+import { Coverage, coverageText, type SimulationCoverage } from './coverage.ts';
+import { differenceOf } from './difference.ts';
+import { explain } from './explain.ts';
+import { listedFaults } from './faults/drawn-fault.ts';
+import type { FaultName } from './faults/names.ts';
+import { FaultPlan } from './faults/plan.ts';
+import { Survey } from './faults/survey.ts';
+import { withMachineChecks } from './machines/machine-set.ts';
+import { type SimulateOptions, settingsOf } from './options.ts';
+import { paceOf } from './order.ts';
+import { runSeed, type SeedResult, type SimulatedTest } from './seed.ts';
+import { errorWithoutFaults } from './simulation-error.ts';
+import type { SimulationSetup } from './test-bed.ts';
 
 /** The result of `simulate` when every seed has passed. */
 export interface SimulationReport {

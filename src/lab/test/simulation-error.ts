@@ -8,11 +8,11 @@
  */
 
 import { stripVTControlCharacters } from 'node:util';
-import { isRaftError, packError, RaftError } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import { printable } from '../../base/runtime/printable.js';
-import { type BegunCall, callTextWithLine, clientSubject } from './calls/call.js';
-import { framesText, userFramesOf } from './calls/call-site.js';
+import { isRaftError, packError, RaftError } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { type BegunCall, callTextWithLine, clientSubject } from './calls/call.ts';
+import { framesText, userFramesOf } from './calls/call-site.ts';
 
 /** The maximum number of errors to follow along a chain of causes. */
 const causesMax = 8;

@@ -6,19 +6,19 @@
  * `bed` is the shared state of the run, and each of its threads is one simulated application
  * process. A _silent_ thread is one that the nodes cannot reach, so its leases expire.
  */
-import { RaftError } from '../../base/errors.js';
-import { ownerOf } from '../../protocol/frames.js';
-import { isLockRequest } from '../../state-machine/leases/lease-row.js';
+import { RaftError } from '../../base/errors.ts';
+import { ownerOf } from '../../protocol/frames.ts';
+import { isLockRequest } from '../../state-machine/leases/lease-row.ts';
 import {
   type BegunCall,
   callTextWithLine,
   clientSubject,
   clientText,
   featureOf,
-} from './calls/call.js';
-import { roundedText } from './faults/fault-log.js';
-import type { TestBed } from './test-bed.js';
-import type { SimThread } from './thread.js';
+} from './calls/call.ts';
+import { roundedText } from './faults/fault-log.ts';
+import type { TestBed } from './test-bed.ts';
+import type { SimThread } from './thread.ts';
 
 /** The virtual time within which a fault-free cluster responds, if it is ever going to. */
 const responseTimeoutMs = 30_000;

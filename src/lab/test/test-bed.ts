@@ -9,38 +9,38 @@
  * and reads shared memory for the threads.
  */
 
-import { RaftError } from '../../base/errors.js';
+import { RaftError } from '../../base/errors.ts';
 import {
   checkOption,
   describe,
   nameAdvice,
   type Option,
   optionError,
-} from '../../base/options/options.js';
-import { clientIdOption } from '../../client/client-name.js';
-import { isRole } from '../../network/selector.js';
-import type { BootedReplica } from '../../replica/boot.js';
-import { StoreReader } from '../../state-machine/reader.js';
-import { leaderOf } from '../sim/checks/agreement.js';
-import type { SimClient, SimClientOptions } from '../sim/client.js';
-import { SimulatedCluster } from '../sim/cluster.js';
-import { Probe } from '../sim/recording/probe.js';
-import type { ScenarioOptions } from '../sim/scenario.js';
-import { type BegunCall, callText, type EndedCall, endedCall, ownNames } from './calls/call.js';
-import { Features } from './calls/features.js';
-import { ForgottenWork } from './calls/forgotten-work.js';
-import { FaultDurations } from './faults/fault-durations.js';
-import { type FaultHooks, noFaults } from './faults/fault-hooks.js';
-import type { MachineCheck } from './machines/machine-check.js';
-import { SeedMachines } from './machines/seed-machines.js';
-import type { SimulateSettings } from './options.js';
-import { type Pace, Turns } from './order.js';
-import { Polls } from './polls.js';
-import { SecondClient } from './second-client.js';
-import { etcdEngineOptions } from './stores/etcd-client.js';
-import type { StoreCluster } from './stores/store-cluster.js';
-import { Stores } from './stores/stores.js';
-import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
+} from '../../base/options/options.ts';
+import { clientIdOption } from '../../client/client-name.ts';
+import { isRole } from '../../network/selector.ts';
+import type { BootedReplica } from '../../replica/boot.ts';
+import { StoreReader } from '../../state-machine/reader.ts';
+import { leaderOf } from '../sim/checks/agreement.ts';
+import type { SimClient, SimClientOptions } from '../sim/client.ts';
+import { SimulatedCluster } from '../sim/cluster.ts';
+import { Probe } from '../sim/recording/probe.ts';
+import type { ScenarioOptions } from '../sim/scenario.ts';
+import { type BegunCall, callText, type EndedCall, endedCall, ownNames } from './calls/call.ts';
+import { Features } from './calls/features.ts';
+import { ForgottenWork } from './calls/forgotten-work.ts';
+import { FaultDurations } from './faults/fault-durations.ts';
+import { type FaultHooks, noFaults } from './faults/fault-hooks.ts';
+import type { MachineCheck } from './machines/machine-check.ts';
+import { SeedMachines } from './machines/seed-machines.ts';
+import type { SimulateSettings } from './options.ts';
+import { type Pace, Turns } from './order.ts';
+import { Polls } from './polls.ts';
+import { SecondClient } from './second-client.ts';
+import { etcdEngineOptions } from './stores/etcd-client.ts';
+import type { StoreCluster } from './stores/store-cluster.ts';
+import { Stores } from './stores/stores.ts';
+import { SimThread, type StoreSettings, type ThreadHost } from './thread.ts';
 
 /** The configuration that all seeds of one `simulate` call share. */
 export interface SimulationSetup extends SimulateSettings {

@@ -4,14 +4,14 @@
  * can register its own cleanup with the test runner.
  */
 
-import { checkOption, type Option, optionError, text } from '../../base/options/options.js';
-import type { Client } from '../../client/client.js';
-import { connect } from '../../client/open-clusters.js';
-import { Cluster } from '../../cluster/cluster.js';
-import { copyClusterOptions } from '../../cluster/create-cluster.js';
-import { openWith } from '../../cluster/opening.js';
-import { openAfterCommands, rejectSharedOption } from '../../cluster/other-processes.js';
-import type { ClusterOptions } from '../../cluster/public-options.js';
+import { checkOption, type Option, optionError, text } from '../../base/options/options.ts';
+import type { Client } from '../../client/client.ts';
+import { connect } from '../../client/open-clusters.ts';
+import { Cluster } from '../../cluster/cluster.ts';
+import { copyClusterOptions } from '../../cluster/create-cluster.ts';
+import { openWith } from '../../cluster/opening.ts';
+import { openAfterCommands, rejectSharedOption } from '../../cluster/other-processes.ts';
+import type { ClusterOptions } from '../../cluster/public-options.ts';
 
 /**
  * A test runner's function for registering cleanup, such as ava's `t.teardown`. `createTestCluster`

@@ -11,20 +11,20 @@
  * expire. A paused thread is also silent.
  */
 
-import type { Prng } from '../../base/prng.js';
-import type { Feature, FeatureObserver } from '../../base/runtime/simulated.js';
-import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { SimClient, type SimClientOptions } from '../sim/client.js';
-import type { SimFrame } from '../sim/inbox.js';
-import type { Endpoint } from '../sim/wire.js';
-import type { World } from '../sim/world.js';
-import { inside, type SimulationContext } from './ambient/ambient.js';
-import type { BegunCall } from './calls/call.js';
-import type { CallTraits } from './calls/call-traits.js';
-import type { ForgottenWork } from './calls/forgotten-work.js';
-import { HeldCalls } from './calls/held-calls.js';
-import type { EtcdTarget } from './stores/etcd-target.js';
-import type { StoreCluster } from './stores/store-cluster.js';
+import type { Prng } from '../../base/prng.ts';
+import type { Feature, FeatureObserver } from '../../base/runtime/simulated.ts';
+import type { EmbeddedClient } from '../../client/embedded-client.ts';
+import { SimClient, type SimClientOptions } from '../sim/client.ts';
+import type { SimFrame } from '../sim/inbox.ts';
+import type { Endpoint } from '../sim/wire.ts';
+import type { World } from '../sim/world.ts';
+import { inside, type SimulationContext } from './ambient/ambient.ts';
+import type { BegunCall } from './calls/call.ts';
+import type { CallTraits } from './calls/call-traits.ts';
+import type { ForgottenWork } from './calls/forgotten-work.ts';
+import { HeldCalls } from './calls/held-calls.ts';
+import type { EtcdTarget } from './stores/etcd-target.ts';
+import type { StoreCluster } from './stores/store-cluster.ts';
 
 /** The store options that affect how calls complete, and the store that the calls go to. */
 export interface StoreSettings {

@@ -6,8 +6,8 @@
  * commas, comments, curly quotes), and rejects duplicate keys.
  */
 import { printParseErrorCode, visit } from 'jsonc-parser';
-import { TextError } from './line-reader.js';
-import { lookalikeIn } from './typography.js';
+import { TextError } from './line-reader.ts';
+import { lookalikeIn } from './typography.ts';
 
 const badString = 'a string is not closed, or contains an unescaped backslash';
 

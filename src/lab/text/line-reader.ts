@@ -7,7 +7,7 @@
  * in this directory help to parse the lines and to explain mistakes in them.
  */
 import type { TextDecoder } from 'node:util';
-import { decoderFor } from './file-decoder.js';
+import { decoderFor } from './file-decoder.ts';
 
 /** An error at a specific line of a text. The caller adds an error code and the file name. */
 export class TextError extends Error {

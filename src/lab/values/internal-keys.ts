@@ -3,9 +3,9 @@
  * and the command line reject direct changes to these keys, because they depend on each other:
  * deleting a job's key, for example, leaves the queue's counts wrong.
  */
-import { onceRange } from '../../api/once-records.js';
-import { featurePrefix as cachePrefix } from '../../features/cache/format/keys.js';
-import { featurePrefix as queuePrefix } from '../../features/queue/keys.js';
+import { onceRange } from '../../api/once-records.ts';
+import { featurePrefix as cachePrefix } from '../../features/cache/format/keys.ts';
+import { featurePrefix as queuePrefix } from '../../features/queue/keys.ts';
 
 /** The feature that an internal key belongs to. `once` denotes the idempotency records. */
 export type KeyOwner = 'queue' | 'cache' | 'once';

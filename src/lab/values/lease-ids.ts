@@ -3,7 +3,7 @@
  * cluster, both have a `leaseId`, but for a TTL that id encodes the expiry time
  * (`protocol/entry.ts`).
  */
-import { firstDeadlineId } from '../../protocol/entry.js';
+import { firstDeadlineId } from '../../protocol/entry.ts';
 
 /** Whether an entry's `leaseId` names a lease, rather than a deadline or nothing. */
 export function isLease(leaseId: string | undefined): boolean {

@@ -6,10 +6,10 @@
  * "mark"), such as `{"$balsa":"BigInt","value":"10"}`. A tagged object is accepted only in exactly
  * the form in which `balsa get` would print it.
  */
-import { type RaftError, tryOrUndefined } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import { temporalClassOf, temporalNames } from '../../protocol/encoding/temporal.js';
-import { jsonOfValue, tagProperty } from './value-json.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import { temporalClassOf, temporalNames } from '../../protocol/encoding/temporal.ts';
+import { jsonOfValue, tagProperty } from './value-json.ts';
 
 type Pairs = [string, unknown][];
 

@@ -8,15 +8,15 @@
  * `tagged-values.ts` parses tagged values back.
  */
 import { types } from 'node:util';
-import { type CodecName, codecs } from '../../api/codec.js';
-import { tryOrUndefined } from '../../base/errors.js';
-import { boundedText, digitsOf, type Write } from '../../base/print/text-buffer.js';
-import { printable } from '../../base/runtime/printable.js';
-import { bufferOf, plainBytesOf } from '../../protocol/bytes.js';
-import { isDense, typeNameOf, viewNameOf } from '../../protocol/encoding/kind.js';
-import { isValueTag } from '../../protocol/encoding/tags.js';
-import { durationFields, temporalNames } from '../../protocol/encoding/temporal.js';
-import { mapOutsideStrings } from '../text/scanning.js';
+import { type CodecName, codecs } from '../../api/codec.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { boundedText, digitsOf, type Write } from '../../base/print/text-buffer.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { bufferOf, plainBytesOf } from '../../protocol/bytes.ts';
+import { isDense, typeNameOf, viewNameOf } from '../../protocol/encoding/kind.ts';
+import { isValueTag } from '../../protocol/encoding/tags.ts';
+import { durationFields, temporalNames } from '../../protocol/encoding/temporal.ts';
+import { mapOutsideStrings } from '../text/scanning.ts';
 
 export const tagProperty = '$balsa';
 

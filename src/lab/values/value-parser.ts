@@ -9,15 +9,15 @@
  * Input that would be stored as something other than what it says is rejected with
  * `RAFT_INVALID_OPTION`: malformed JSON, a repeated property, and a number that would be rounded.
  */
-import { type CodecName, checkValue } from '../../api/codec.js';
-import { type RaftError, tryOrUndefined } from '../../base/errors.js';
-import { describe, optionError } from '../../base/options/options.js';
-import { shortened } from '../../base/print/text-buffer.js';
-import { printable } from '../../base/runtime/printable.js';
-import { JsonError, parseDocument } from '../text/json-document.js';
-import { splitAtStrings } from '../text/scanning.js';
-import { nestedTooDeeply, parseTagged } from './tagged-values.js';
-import { jsonOfValue } from './value-json.js';
+import { type CodecName, checkValue } from '../../api/codec.ts';
+import { type RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { describe, optionError } from '../../base/options/options.ts';
+import { shortened } from '../../base/print/text-buffer.ts';
+import { printable } from '../../base/runtime/printable.ts';
+import { JsonError, parseDocument } from '../text/json-document.ts';
+import { splitAtStrings } from '../text/scanning.ts';
+import { nestedTooDeeply, parseTagged } from './tagged-values.ts';
+import { jsonOfValue } from './value-json.ts';
 
 export interface ParseOptions {
   /**

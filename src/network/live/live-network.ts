@@ -17,13 +17,13 @@
  * application's thread.
  */
 
-import type { ActorId } from '../../actor/space.js';
-import type { Supervisor } from '../../actor/supervisor/supervisor.js';
-import type { Filled } from '../../base/options/options.js';
-import { nextTick, systemClock } from '../../base/time/clock.js';
-import { isDelivered, type ReleaseOptions } from '../installed.js';
-import { type CheckedFault, Installer } from '../installer.js';
-import { LocalRouter } from './local-router.js';
+import type { ActorId } from '../../actor/space.ts';
+import type { Supervisor } from '../../actor/supervisor/supervisor.ts';
+import type { Filled } from '../../base/options/options.ts';
+import { nextTick, systemClock } from '../../base/time/clock.ts';
+import { isDelivered, type ReleaseOptions } from '../installed.ts';
+import { type CheckedFault, Installer } from '../installer.ts';
+import { LocalRouter } from './local-router.ts';
 import {
   type FrameReader,
   Router,
@@ -31,9 +31,9 @@ import {
   type RouterOptions,
   type RouterState,
   type SeenFrame,
-} from './router.js';
-import type { Endpoint } from './router-links.js';
-import { RouterThread, type ThreadSpec } from './router-thread.js';
+} from './router.ts';
+import type { Endpoint } from './router-links.ts';
+import { RouterThread, type ThreadSpec } from './router-thread.ts';
 
 export interface LiveNetworkOptions extends FrameReader {
   /** The component that starts the cluster's threads and owns the links between them. */

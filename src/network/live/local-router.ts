@@ -6,10 +6,10 @@
  * supervisor (which manages the nodes from that thread), so that the router runs when frames
  * arrive. The class also sets an alarm for the time when the next delayed frame is due.
  */
-import { throwUncaught } from '../../actor/actor.js';
-import type { Loop } from '../../actor/loop.js';
-import { afterInput, type Cancel, systemClock } from '../../base/time/clock.js';
-import type { Router, RouterHost, RouterState } from './router.js';
+import { throwUncaught } from '../../actor/actor.ts';
+import type { Loop } from '../../actor/loop.ts';
+import { afterInput, type Cancel, systemClock } from '../../base/time/clock.ts';
+import type { Router, RouterHost, RouterState } from './router.ts';
 
 /** How late a timer may fire. The last part of a delay is spent polling the event loop instead. */
 const timerErrorMs = 1;

@@ -9,11 +9,11 @@
  *   _routed_, and its frames take a detour through the router. The router also records on the link
  *   when it drops one of those frames.
  */
-import { type LinkBuffers, LinkMemory } from '../../actor/mailbox/link.js';
-import { LinkWriter } from '../../actor/mailbox/link-writer.js';
-import { Mailbox } from '../../actor/mailbox/mailbox.js';
-import type { ActorId, Space } from '../../actor/space.js';
-import type { Link } from '../link.js';
+import { type LinkBuffers, LinkMemory } from '../../actor/mailbox/link.ts';
+import { LinkWriter } from '../../actor/mailbox/link-writer.ts';
+import { Mailbox } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId, Space } from '../../actor/space.ts';
+import type { Link } from '../link.ts';
 
 /** An endpoint of the network: a node or a client. */
 export interface Endpoint {

@@ -9,9 +9,9 @@
  * resolution. It sleeps in `Atomics.wait` instead, which accepts fractions of a millisecond.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { type ActorId, Space, type SpaceBuffers, supervisorId } from '../../actor/space.js';
-import { adoptTime, monotonicMs } from '../../base/time/thread-time.js';
-import { type FrameReader, Router, type RouterMethod, type RouterState } from './router.js';
+import { type ActorId, Space, type SpaceBuffers, supervisorId } from '../../actor/space.ts';
+import { adoptTime, monotonicMs } from '../../base/time/thread-time.ts';
+import { type FrameReader, Router, type RouterMethod, type RouterState } from './router.ts';
 
 /** The `workerData` of the thread. */
 export interface RouterWorkerData {

@@ -8,13 +8,13 @@
  * caller, so the two cannot deadlock.
  */
 import { MessageChannel, receiveMessageOnPort, type WorkerOptions } from 'node:worker_threads';
-import { throwUncaught } from '../../actor/actor.js';
-import { type StartedThread, startThread } from '../../actor/supervisor/thread-entry.js';
-import { RaftError } from '../../base/errors.js';
-import { exchangeFenced } from '../../base/memory/fences.js';
-import { timeToAdopt } from '../../base/time/thread-time.js';
-import type { RouterHost, RouterOptions, RouterState } from './router.js';
-import { phase, type RouterCall, type RouterWorkerData, word } from './router-loop.js';
+import { throwUncaught } from '../../actor/actor.ts';
+import { type StartedThread, startThread } from '../../actor/supervisor/thread-entry.ts';
+import { RaftError } from '../../base/errors.ts';
+import { exchangeFenced } from '../../base/memory/fences.ts';
+import { timeToAdopt } from '../../base/time/thread-time.ts';
+import type { RouterHost, RouterOptions, RouterState } from './router.ts';
+import { phase, type RouterCall, type RouterWorkerData, word } from './router-loop.ts';
 
 export interface ThreadSpec {
   /** A module that runs a `RouterLoop`. */

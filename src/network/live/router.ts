@@ -11,16 +11,16 @@
  * sent there has settled (been delivered or dropped), which preserves the order of the link.
  */
 
-import { envelopeBytes, markDuplicate, sentMsOf } from '../../actor/mailbox/envelope.js';
-import type { Lane } from '../../actor/mailbox/link.js';
-import type { Frame, Mailbox } from '../../actor/mailbox/mailbox.js';
-import type { ActorId, Space } from '../../actor/space.js';
-import type { Filled } from '../../base/options/options.js';
-import type { ReleaseOptions } from '../installed.js';
-import type { CheckedFault } from '../installer.js';
-import type { Arrival, Link, NetworkFrame, TrafficCounters } from '../link.js';
-import { Network, type NetworkState } from '../network.js';
-import { type Endpoint, RouterLinks, type SavedLinks } from './router-links.js';
+import { envelopeBytes, markDuplicate, sentMsOf } from '../../actor/mailbox/envelope.ts';
+import type { Lane } from '../../actor/mailbox/link.ts';
+import type { Frame, Mailbox } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId, Space } from '../../actor/space.ts';
+import type { Filled } from '../../base/options/options.ts';
+import type { ReleaseOptions } from '../installed.ts';
+import type { CheckedFault } from '../installer.ts';
+import type { Arrival, Link, NetworkFrame, TrafficCounters } from '../link.ts';
+import { Network, type NetworkState } from '../network.ts';
+import { type Endpoint, RouterLinks, type SavedLinks } from './router-links.ts';
 
 /**
  * A frame passing through the router: its bytes, including the envelope (the frame's header), and

@@ -7,7 +7,7 @@
  * writer's size limit. Its length alone is not enough to decide that, because the holes of a sparse
  * array take no bytes.
  */
-import type { ByteWriter } from './byte-writer.js';
+import type { ByteWriter } from './byte-writer.ts';
 
 const unmeasuredMax = 2 ** 16;
 /**

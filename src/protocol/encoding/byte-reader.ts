@@ -4,8 +4,8 @@
  * The input may be corrupt, so the reader never reads past the end and never allocates memory for a
  * length that exceeds the remaining bytes. Numbers are big endian.
  */
-import { copyOf, ownBufferOf, viewOf } from '../bytes.js';
-import { readLatin1, readUtf8 } from '../text.js';
+import { copyOf, ownBufferOf, viewOf } from '../bytes.ts';
+import { readLatin1, readUtf8 } from '../text.ts';
 
 /**
  * The maximum nesting depth of a value. Recursing this deep uses only a fraction of the default 984

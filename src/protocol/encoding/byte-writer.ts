@@ -5,7 +5,7 @@
  * Obtain a writer with `ByteWriter.take` and return it with `release`, so that its memory is reused
  * for the next value.
  */
-import { anyValueBytesMax, valueTooLarge } from './value-errors.js';
+import { anyValueBytesMax, valueTooLarge } from './value-errors.ts';
 
 const firstBytes = 8_192;
 const spareBytesMax = 2 ** 21;

@@ -7,14 +7,14 @@
  * size on the heap.
  */
 import * as types from 'node:util/types';
-import { isRaftError } from '../../base/errors.js';
-import { isPlain } from '../../base/options/fields.js';
-import { bufferCopyOf } from '../bytes.js';
-import { writeWellFormed } from '../text.js';
-import { ByteWriter } from './byte-writer.js';
-import { kindOf } from './kind.js';
-import { rejectInstance, rejectToJson, subjectOf, toJsonAdvice } from './supported.js';
-import { anyValueBytesMax, notCloneable } from './value-errors.js';
+import { isRaftError } from '../../base/errors.ts';
+import { isPlain } from '../../base/options/fields.ts';
+import { bufferCopyOf } from '../bytes.ts';
+import { writeWellFormed } from '../text.ts';
+import { ByteWriter } from './byte-writer.ts';
+import { kindOf } from './kind.ts';
+import { rejectInstance, rejectToJson, subjectOf, toJsonAdvice } from './supported.ts';
+import { anyValueBytesMax, notCloneable } from './value-errors.ts';
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
 /** Up to this length, a loop over the characters is faster than native calls. */

@@ -7,8 +7,8 @@
  * prototype. A `URL` and a `Temporal` value are known by their `Symbol.toStringTag`.
  */
 import * as types from 'node:util/types';
-import { Pattern } from './parts.js';
-import { temporalNames } from './temporal.js';
+import { Pattern } from './parts.ts';
+import { temporalNames } from './temporal.ts';
 
 export type ObjectKind =
   /** A plain object, or an instance of a class that is none of the other kinds. */

@@ -3,7 +3,7 @@
  * decoded data. The data may be corrupt, so they throw if it has the wrong type or names an unknown
  * class.
  */
-import { viewNames } from './structured-format.js';
+import { viewNames } from './structured-format.ts';
 
 /**
  * A regular expression as uncompiled text. It is used to re-encode a stored value on any Node.js

@@ -3,8 +3,8 @@
  * supports the subset of MessagePack that balsa uses, including the extensions for dates and
  * `undefined`, and throws on anything else. A `mark` is the type byte at the start of each item.
  */
-import { type ByteReader, checkLevel, unknownMark } from './byte-reader.js';
-import { asString, setProperty } from './parts.js';
+import { type ByteReader, checkLevel, unknownMark } from './byte-reader.ts';
+import { asString, setProperty } from './parts.ts';
 
 export function readPlain(source: ByteReader): unknown {
   return readPart(source, 1);

@@ -14,11 +14,11 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { writeWellFormed } from '../text.js';
-import { keysOfArray } from './array-keys.js';
-import type { ByteWriter } from './byte-writer.js';
-import { hasKey, isDense, kindOf, type ObjectKind, prototypeOf } from './kind.js';
-import type { EncodingRules } from './rules.js';
+import { writeWellFormed } from '../text.ts';
+import { keysOfArray } from './array-keys.ts';
+import type { ByteWriter } from './byte-writer.ts';
+import { hasKey, isDense, kindOf, type ObjectKind, prototypeOf } from './kind.ts';
+import type { EncodingRules } from './rules.ts';
 
 const plainLevelsMax = 64;
 /** Up to this many objects, searching a list is faster than building a `Set`. */

@@ -5,9 +5,9 @@
  */
 import { Buffer } from 'node:buffer';
 import { isDate } from 'node:util/types';
-import { RaftError } from '../../base/errors.js';
-import { type ObjectKind, typeNameOf } from './kind.js';
-import { rejectAddedProperty, rejectInstance, rejectToJson } from './supported.js';
+import { RaftError } from '../../base/errors.ts';
+import { type ObjectKind, typeNameOf } from './kind.ts';
+import { rejectAddedProperty, rejectInstance, rejectToJson } from './supported.ts';
 
 export interface EncodingRules {
   /** Throws a `TypeError` with the reason if an object that could be encoded must be rejected. */

@@ -3,7 +3,7 @@
  * codec uses for maps, sets, errors, shared references and other values that are not plain data. It
  * is the inverse of `structured-writer.ts`, and throws on malformed input.
  */
-import { type ByteReader, checkLevel, unknownMark } from './byte-reader.js';
+import { type ByteReader, checkLevel, unknownMark } from './byte-reader.ts';
 import {
   asKey,
   asString,
@@ -13,9 +13,9 @@ import {
   setProperty,
   sparseArrayOf,
   viewAt,
-} from './parts.js';
-import { errorNames, mark, viewNames } from './structured-format.js';
-import { temporalNames, temporalOf } from './temporal.js';
+} from './parts.ts';
+import { errorNames, mark, viewNames } from './structured-format.ts';
+import { temporalNames, temporalOf } from './temporal.ts';
 
 export function readStructured(source: ByteReader): unknown {
   return new StructuredReader(source).part(1);

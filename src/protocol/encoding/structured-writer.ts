@@ -10,10 +10,10 @@
  */
 
 import * as types from 'node:util/types';
-import { isRaftError } from '../../base/errors.js';
-import { keysOfArray } from './array-keys.js';
-import { levelsMax } from './byte-reader.js';
-import { ByteWriter } from './byte-writer.js';
+import { isRaftError } from '../../base/errors.ts';
+import { keysOfArray } from './array-keys.ts';
+import { levelsMax } from './byte-reader.ts';
+import { ByteWriter } from './byte-writer.ts';
 import {
   bytesOfView,
   hasElements,
@@ -21,12 +21,12 @@ import {
   type ObjectKind,
   typeNameOf,
   viewNameOf,
-} from './kind.js';
-import { Pattern } from './parts.js';
-import { type EncodingRules, errorFieldRules, userRules } from './rules.js';
-import { errorNames, mark, viewNames } from './structured-format.js';
-import { partsOfTemporal, temporalNames } from './temporal.js';
-import { anyValueBytesMax, mapKey, notCloneable, type PathStep } from './value-errors.js';
+} from './kind.ts';
+import { Pattern } from './parts.ts';
+import { type EncodingRules, errorFieldRules, userRules } from './rules.ts';
+import { errorNames, mark, viewNames } from './structured-format.ts';
+import { partsOfTemporal, temporalNames } from './temporal.ts';
+import { anyValueBytesMax, mapKey, notCloneable, type PathStep } from './value-errors.ts';
 
 export class StructuredWriter {
   /** Becomes false once the value is found to contain something that plain data cannot. */

@@ -14,9 +14,9 @@
  */
 import { Buffer } from 'node:buffer';
 import { isTypedArray } from 'node:util/types';
-import { tryOrUndefined } from '../../base/errors.js';
-import { isPlain } from '../../base/options/fields.js';
-import { kindOf, type ObjectKind, typeNameOf } from './kind.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { isPlain } from '../../base/options/fields.ts';
+import { kindOf, type ObjectKind, typeNameOf } from './kind.ts';
 
 type ToJson = (this: object, key: string) => unknown;
 

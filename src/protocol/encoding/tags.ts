@@ -18,10 +18,10 @@
  * A value that contains both classes has tag 16. Its bitmap, which follows its length as a varint,
  * has one bit for each byte array in the order of encoding, lowest bit first. 1 means a Buffer.
  */
-import { tryOrUndefined } from '../../base/errors.js';
-import { bufferOf } from '../bytes.js';
-import { ByteReader } from './byte-reader.js';
-import type { ByteWriter } from './byte-writer.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { bufferOf } from '../bytes.ts';
+import { ByteReader } from './byte-reader.ts';
+import type { ByteWriter } from './byte-writer.ts';
 
 export const tagAscii = 1;
 export const tagUtf8 = 2;

@@ -8,7 +8,7 @@
  * later versions reject that order. A typed array or DataView is stored as a host object: its index
  * in `viewNames`, its length in bytes, and its bytes.
  */
-import { type ByteReader, checkLevel, unknownMark } from './byte-reader.js';
+import { type ByteReader, checkLevel, unknownMark } from './byte-reader.ts';
 import {
   asKey,
   asString,
@@ -18,7 +18,7 @@ import {
   setProperty,
   sparseArrayOf,
   viewAt,
-} from './parts.js';
+} from './parts.ts';
 
 /** The constructor to use for regular expressions in the decoded value. */
 export type RegExpClass = new (source: string, flags: string) => object;

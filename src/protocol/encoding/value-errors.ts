@@ -3,8 +3,8 @@
  * `RAFT_VALUE_NOT_CLONEABLE`, which includes the path to the unsupported part of the value.
  */
 import { isMap, isSet } from 'node:util/types';
-import { RaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
+import { RaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
 
 /** One step in the path from a value to a nested part. */
 export interface PathStep {

@@ -6,9 +6,9 @@
  * handle its consequences: which nodes may campaign, and how far to trust `replicatedByAll`, the
  * index up to which all members have stored the log.
  */
-import { isMember, isVoter, membersOf } from '../configuration.js';
-import { lastIndex, membershipAt, newestMembership } from '../log.js';
-import type { RaftState } from '../state.js';
+import { isMember, isVoter, membersOf } from '../configuration.ts';
+import { lastIndex, membershipAt, newestMembership } from '../log.ts';
+import type { RaftState } from '../state.ts';
 
 /**
  * Switches to the newest configuration in the log. Call this whenever an append, a truncation or a

@@ -7,8 +7,8 @@
  *
  * A change that affects only learners needs no joint configuration, and yields C_new directly.
  */
-import { type Configuration, createConfiguration } from '../configuration.js';
-import type { NodeId } from '../message.js';
+import { type Configuration, createConfiguration } from '../configuration.ts';
+import type { NodeId } from '../message.ts';
 
 /**
  * One step of a membership change. Adding a voter takes two steps: `add-learner`, then `promote`.

@@ -11,19 +11,19 @@
  * its caller) is being built. The leader therefore never counts a quorum with C_new alone before
  * the caller has been notified of C_new.
  */
-import { type Configuration, isMember, isVoter, membersOf } from '../configuration.js';
-import { append, lastIndex } from '../log.js';
-import type { NodeId } from '../message.js';
-import { send } from '../outbox.js';
-import { createProgress, type Progress } from '../progress.js';
-import { endQuiescence } from '../quiescence.js';
-import { confirmReads } from '../reads/read-index.js';
-import type { ProposeChangeResult } from '../ready.js';
-import { advanceCommit, sendAppend, sendHeartbeat } from '../replication.js';
-import { becomeFollower } from '../roles/transition.js';
-import type { LeaderState, RaftState } from '../state.js';
-import { adoptConfiguration } from './adoption.js';
-import { changeConfiguration, leaveJoint, type MemberChange } from './change.js';
+import { type Configuration, isMember, isVoter, membersOf } from '../configuration.ts';
+import { append, lastIndex } from '../log.ts';
+import type { NodeId } from '../message.ts';
+import { send } from '../outbox.ts';
+import { createProgress, type Progress } from '../progress.ts';
+import { endQuiescence } from '../quiescence.ts';
+import { confirmReads } from '../reads/read-index.ts';
+import type { ProposeChangeResult } from '../ready.ts';
+import { advanceCommit, sendAppend, sendHeartbeat } from '../replication.ts';
+import { becomeFollower } from '../roles/transition.ts';
+import type { LeaderState, RaftState } from '../state.ts';
+import { adoptConfiguration } from './adoption.ts';
+import { changeConfiguration, leaveJoint, type MemberChange } from './change.ts';
 
 /**
  * The options of `Raft.proposeChange`, which proposes a membership change. Use them to make the

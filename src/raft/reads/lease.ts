@@ -12,8 +12,8 @@
  *   too many.
  * - `leaseDriftTicks` for clocks that run at different rates.
  */
-import { quorumValue } from '../quorum.js';
-import type { LeaderState, RaftState } from '../state.js';
+import { quorumValue } from '../quorum.ts';
+import type { LeaderState, RaftState } from '../state.ts';
 
 const roundingTicks = 2;
 

@@ -20,13 +20,13 @@
  * leader was still current at the time of that read. The outcomes reach the caller in `Ready.reads`
  * and `Ready.readsAborted`.
  */
-import { votersOf } from '../configuration.js';
-import type { MessageOf, NodeId } from '../message.js';
-import { send } from '../outbox.js';
-import { quorumValue } from '../quorum.js';
-import type { ReadIndexResult } from '../ready.js';
-import { sendHeartbeat } from '../replication.js';
-import { advanceCommitTo, type RaftState } from '../state.js';
+import { votersOf } from '../configuration.ts';
+import type { MessageOf, NodeId } from '../message.ts';
+import { send } from '../outbox.ts';
+import { quorumValue } from '../quorum.ts';
+import type { ReadIndexResult } from '../ready.ts';
+import { sendHeartbeat } from '../replication.ts';
+import { advanceCommitTo, type RaftState } from '../state.ts';
 
 /**
  * Queues a read for a local client and returns its id. `sendReadRequest` sends the request later.

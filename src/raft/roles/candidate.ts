@@ -7,14 +7,14 @@
  * real election, the requests are sent and the node's own vote is counted only after its new term
  * and vote are on stable storage.
  */
-import { isVoter, votersOf } from '../configuration.js';
-import { lastIndex, lastTerm } from '../log.js';
-import { mayCampaign } from '../membership/adoption.js';
-import type { NodeId } from '../message.js';
-import { send, sendAfterDurable } from '../outbox.js';
-import { voteResult } from '../quorum.js';
-import type { RaftState } from '../state.js';
-import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './transition.js';
+import { isVoter, votersOf } from '../configuration.ts';
+import { lastIndex, lastTerm } from '../log.ts';
+import { mayCampaign } from '../membership/adoption.ts';
+import type { NodeId } from '../message.ts';
+import { send, sendAfterDurable } from '../outbox.ts';
+import { voteResult } from '../quorum.ts';
+import type { RaftState } from '../state.ts';
+import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './transition.ts';
 
 /**
  * Starts an election, beginning with a PreVote round if that is enabled. Does nothing on a node

@@ -7,15 +7,15 @@
  * a `handle…` function here. Responses to AppendEntries are held back until the entries are
  * durable, whereas responses to heartbeats are sent immediately.
  */
-import { assert } from '../assert.js';
-import { append, headerOf, lastIndex, lastPossibleMatch, termAt, truncateFrom } from '../log.js';
-import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../membership/adoption.js';
-import type { MessageOf } from '../message.js';
-import { acknowledge, send, sendAfterDurable } from '../outbox.js';
-import { expireOverdueReadRequest } from '../reads/read-index.js';
-import { advanceCommitTo, type RaftState, verifiedThrough } from '../state.js';
-import { campaign } from './candidate.js';
-import { forgetLeader, resetElectionTimer } from './transition.js';
+import { assert } from '../assert.ts';
+import { append, headerOf, lastIndex, lastPossibleMatch, termAt, truncateFrom } from '../log.ts';
+import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../membership/adoption.ts';
+import type { MessageOf } from '../message.ts';
+import { acknowledge, send, sendAfterDurable } from '../outbox.ts';
+import { expireOverdueReadRequest } from '../reads/read-index.ts';
+import { advanceCommitTo, type RaftState, verifiedThrough } from '../state.ts';
+import { campaign } from './candidate.ts';
+import { forgetLeader, resetElectionTimer } from './transition.ts';
 
 /**
  * Handles a tick on any node but the leader: campaigns if the election timeout has expired, and

@@ -6,17 +6,17 @@
  * A proposal is only appended to the leader's log here. `../replication.ts` sends the entries and
  * advances the commit index.
  */
-import { isMember, isVoter } from '../configuration.js';
-import { append, bytesBetween, lastIndex } from '../log.js';
-import type { MessageOf, NodeId } from '../message.js';
-import { endQuiescence, shouldAnnounceQuiescence } from '../quiescence.js';
-import { quorumValue } from '../quorum.js';
-import { confirmReads } from '../reads/read-index.js';
-import type { ProposeResult, TransferResult } from '../ready.js';
-import { handleReachable, sendHeartbeat, sendTimeoutNowIfCaughtUp } from '../replication.js';
-import { scheduleRetry } from '../retransmission.js';
-import { type LeaderState, type RaftState, recordPeerContact } from '../state.js';
-import { becomeFollower } from './transition.js';
+import { isMember, isVoter } from '../configuration.ts';
+import { append, bytesBetween, lastIndex } from '../log.ts';
+import type { MessageOf, NodeId } from '../message.ts';
+import { endQuiescence, shouldAnnounceQuiescence } from '../quiescence.ts';
+import { quorumValue } from '../quorum.ts';
+import { confirmReads } from '../reads/read-index.ts';
+import type { ProposeResult, TransferResult } from '../ready.ts';
+import { handleReachable, sendHeartbeat, sendTimeoutNowIfCaughtUp } from '../replication.ts';
+import { scheduleRetry } from '../retransmission.ts';
+import { type LeaderState, type RaftState, recordPeerContact } from '../state.ts';
+import { becomeFollower } from './transition.ts';
 
 /**
  * Handles a tick on the leader. Steps down if it has lost its quorum, abandons a leadership

@@ -4,9 +4,9 @@
  * serving reads under its lease. Neither wait is needed if the leader is certainly gone.
  * `Raft.leaderEnded` documents the options.
  */
-import type { RaftState } from '../state.js';
-import { campaignAsSuccessor } from './candidate.js';
-import { becomeFollower } from './transition.js';
+import type { RaftState } from '../state.ts';
+import { campaignAsSuccessor } from './candidate.ts';
+import { becomeFollower } from './transition.ts';
 
 export function handleLeaderEnded(
   state: RaftState,

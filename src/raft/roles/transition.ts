@@ -11,13 +11,13 @@
  *
  * A node skips the pre-candidate role if PreVote is disabled, and in a leadership transfer.
  */
-import { assert } from '../assert.js';
-import { isVoter, membersOf } from '../configuration.js';
-import { append, lastIndex } from '../log.js';
-import type { NodeId } from '../message.js';
-import { createProgress, type Progress } from '../progress.js';
-import { abortReads } from '../reads/read-index.js';
-import type { RaftState } from '../state.js';
+import { assert } from '../assert.ts';
+import { isVoter, membersOf } from '../configuration.ts';
+import { append, lastIndex } from '../log.ts';
+import type { NodeId } from '../message.ts';
+import { createProgress, type Progress } from '../progress.ts';
+import { abortReads } from '../reads/read-index.ts';
+import type { RaftState } from '../state.ts';
 
 const noPayload = new Uint8Array(0);
 

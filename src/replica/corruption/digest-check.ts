@@ -12,10 +12,10 @@
  *   follow it.
  * - The first entry of each interval, according to the timestamps in its batches.
  */
-import { pieceBytes } from '../../protocol/snapshot-format.js';
-import type { Work } from '../../state-machine/work.js';
-import type { ReplicaOptions } from '../replica-options.js';
-import { costOf, type Pace } from '../snapshots/pace.js';
+import { pieceBytes } from '../../protocol/snapshot-format.ts';
+import type { Work } from '../../state-machine/work.ts';
+import type { ReplicaOptions } from '../replica-options.ts';
+import { costOf, type Pace } from '../snapshots/pace.ts';
 
 /**
  * Above this state size, the interval doubles each time the state doubles. The check thus takes a

@@ -4,8 +4,8 @@
  * index. `DigestTally` collects these reports, and identifies the nodes that disagree with the
  * majority.
  */
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
 
 export interface DigestReport {
   readonly index: number;

@@ -9,9 +9,9 @@
 import { openSync, writeSync } from 'node:fs';
 import { access, constants, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.js';
+import { RaftError } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.ts';
 
 const suffix = '.tape';
 

@@ -16,15 +16,15 @@
  * records are part of the stored format. `input-log-file.ts` reads and writes the files.
  */
 
-import type { Lane } from '../../actor/mailbox/link.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import type { Member } from '../../base/memory/member-table.js';
-import type { Entry, HardState, NodeId } from '../../raft/index.js';
-import { loadSnapshot, type Storage, saveSnapshot } from '../../storage/storage.js';
-import type { BootedReplica, ReplicaRecord } from '../boot.js';
-import type { Channel, Exchange } from '../channel.js';
-import type { TurnTime } from '../node/timekeeper.js';
+import type { Lane } from '../../actor/mailbox/link.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import type { Member } from '../../base/memory/member-table.ts';
+import type { Entry, HardState, NodeId } from '../../raft/index.ts';
+import { loadSnapshot, type Storage, saveSnapshot } from '../../storage/storage.ts';
+import type { BootedReplica, ReplicaRecord } from '../boot.ts';
+import type { Channel, Exchange } from '../channel.ts';
+import type { TurnTime } from '../node/timekeeper.ts';
 
 /** A copy of a node's storage that can be serialized as JSON. Bytes are encoded as base64. */
 export interface StorageContents {

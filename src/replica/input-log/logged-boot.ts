@@ -4,11 +4,11 @@
  * execution.
  */
 
-import { RaftError } from '../../base/errors.js';
-import { systemClock } from '../../base/time/clock.js';
-import { type BootedReplica, bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
-import { contentsOf, InputLog } from './input-log.js';
-import { inputLogName, openInputLogFile } from './input-log-file.js';
+import { RaftError } from '../../base/errors.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { type BootedReplica, bootReplica, type Incarnation, type ReplicaRecord } from '../boot.ts';
+import { contentsOf, InputLog } from './input-log.ts';
+import { inputLogName, openInputLogFile } from './input-log-file.ts';
 
 export interface InputLogDestination {
   readonly directory: string;

@@ -15,20 +15,20 @@
  * - When an injected fault has cut a client off: `op.release` for each lease, after its `ttlMs`.
  */
 
-import type { ActorId } from '../../actor/space.js';
-import { BatchWriter } from '../../protocol/batch-writer.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
-import { overdueMs } from '../../protocol/entry.js';
-import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
-import { valueByteLength } from '../../protocol/value.js';
-import { revisionAt } from '../../state-machine/commands/revision-skip.js';
-import type { StoreSettings } from '../../state-machine/settings.js';
-import type { StateMachine } from '../../state-machine/state-machine.js';
-import type { NodeBounds } from '../bounds.js';
-import type { NodeClock } from '../node-clock.js';
-import type { PeerOwners } from './peer-owners.js';
-import { SilentLeases } from './silent-leases.js';
+import type { ActorId } from '../../actor/space.ts';
+import { BatchWriter } from '../../protocol/batch-writer.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import { op } from '../../protocol/command.ts';
+import { overdueMs } from '../../protocol/entry.ts';
+import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.ts';
+import { valueByteLength } from '../../protocol/value.ts';
+import { revisionAt } from '../../state-machine/commands/revision-skip.ts';
+import type { StoreSettings } from '../../state-machine/settings.ts';
+import type { StateMachine } from '../../state-machine/state-machine.ts';
+import type { NodeBounds } from '../bounds.ts';
+import type { NodeClock } from '../node-clock.ts';
+import type { PeerOwners } from './peer-owners.ts';
+import { SilentLeases } from './silent-leases.ts';
 
 /**
  * How long after a client's first command the leader may still be notified that it has connected.

@@ -6,16 +6,16 @@
  *
  * A notification can be lost, so the client also polls (`client/leases/local-leases.ts`).
  */
-import type { ActorId } from '../../actor/space.js';
-import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
+import type { ActorId } from '../../actor/space.ts';
+import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.ts';
 import {
   type LeaseUpdate,
   type LocalLeaseState,
   writeLeaseUpdates,
-} from '../../protocol/lease-update.js';
-import type { LockRequestRow } from '../../state-machine/leases/lease-row.js';
-import type { NodeBounds } from '../bounds.js';
-import type { Replies } from '../replies.js';
+} from '../../protocol/lease-update.ts';
+import type { LockRequestRow } from '../../state-machine/leases/lease-row.ts';
+import type { NodeBounds } from '../bounds.ts';
+import type { Replies } from '../replies.ts';
 
 export class LockNotifier {
   readonly #replies: Replies;

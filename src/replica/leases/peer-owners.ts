@@ -7,11 +7,11 @@
  * (`sharing/gateway/owners.ts`). The leader queries it once for each lease owner, and is notified
  * of changes from then on.
  */
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.js';
-import type { NodeBounds } from '../bounds.js';
-import type { Replies } from '../replies.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.ts';
+import type { NodeBounds } from '../bounds.ts';
+import type { Replies } from '../replies.ts';
 
 export class PeerOwners {
   readonly #replies: Pick<Replies, 'send'>;

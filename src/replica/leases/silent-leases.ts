@@ -6,11 +6,11 @@
  * silence has lasted for its `ttlMs` plus a grace period, or immediately if the fault has revoked
  * it.
  */
-import type { ClientSilence } from '../../actor/silences.js';
-import { ownerName } from '../../protocol/frames.js';
-import type { LeaseRow } from '../../state-machine/leases/lease-row.js';
-import type { LeaseTable } from '../../state-machine/leases/lease-table.js';
-import { nodeBounds } from '../bounds.js';
+import type { ClientSilence } from '../../actor/silences.ts';
+import { ownerName } from '../../protocol/frames.ts';
+import type { LeaseRow } from '../../state-machine/leases/lease-row.ts';
+import type { LeaseTable } from '../../state-machine/leases/lease-table.ts';
+import { nodeBounds } from '../bounds.ts';
 
 /** The leader waits this much longer than the lease holder, whose own timer may fire late. */
 const graceMs = 50;

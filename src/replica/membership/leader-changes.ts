@@ -6,18 +6,18 @@
  * `publish` writes the configuration to shared memory, for clients that read the leader's keys
  * directly and must check that it still has a majority.
  */
-import { encodeConfiguration } from '../../protocol/configuration-entry.js';
-import { membersOf } from '../../raft/configuration.js';
+import { encodeConfiguration } from '../../protocol/configuration-entry.ts';
+import { membersOf } from '../../raft/configuration.ts';
 import type {
   Configuration,
   MemberChange,
   NodeId,
   ProposeChangeResult,
   RaftMembership,
-} from '../../raft/index.js';
-import { changeConfiguration } from '../../raft/membership/change.js';
-import type { ReplicaOptions } from '../replica-options.js';
-import type { LogSpace } from '../snapshots/log-space.js';
+} from '../../raft/index.ts';
+import { changeConfiguration } from '../../raft/membership/change.ts';
+import type { ReplicaOptions } from '../replica-options.ts';
+import type { LogSpace } from '../snapshots/log-space.ts';
 
 /** The membership as seen by a leader that has committed an entry in its term. */
 export interface LeaderView extends RaftMembership {

@@ -6,8 +6,8 @@
  * must therefore never save a snapshot (`ReplicaLimits.isIncomplete`), so that the log keeps those
  * commands for the real state machine.
  */
-import { RaftError } from '../../base/errors.js';
-import type { Machine } from '../../protocol/custom-machine.js';
+import { RaftError } from '../../base/errors.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
 
 const scheme = 'balsa-absent:';
 

@@ -11,10 +11,10 @@
 import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
-import { crc32 } from '../../base/runtime/builtins.js';
-import { isNodeJs } from '../../base/runtime/engine.js';
-import { platform } from '../../base/runtime/platform.js';
-import { whenFreeSync } from '../../base/system/held-files.js';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import { isNodeJs } from '../../base/runtime/engine.ts';
+import { platform } from '../../base/runtime/platform.ts';
+import { whenFreeSync } from '../../base/system/held-files.ts';
 
 const checksumBytes = 4;
 

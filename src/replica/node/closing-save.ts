@@ -5,9 +5,9 @@
  * The snapshot is written one piece at a time while the node keeps running. If there is a time
  * limit, the snapshot is abandoned as soon as it is not expected to finish in time.
  */
-import { nextTurn, sleep, systemClock } from '../../base/time/clock.js';
-import type { Replica } from '../replica.js';
-import { SavingLimit } from './saving-limit.js';
+import { nextTurn, sleep, systemClock } from '../../base/time/clock.ts';
+import type { Replica } from '../replica.ts';
+import { SavingLimit } from './saving-limit.ts';
 
 export interface ClosingNode {
   readonly replica: Replica;

@@ -6,11 +6,11 @@
  * The node does not crash, because that would trigger a restart, and restarting on a directory that
  * has lost data would be worse than staying down.
  */
-import type { ActorContext, Behavior } from '../../actor/behavior.js';
-import { actorRef } from '../../actor/messages/message.js';
-import { supervisorId } from '../../actor/space.js';
-import { type ErrorRecord, packError, unpackError } from '../../base/errors.js';
-import type { ReplicaRecord } from '../boot.js';
+import type { ActorContext, Behavior } from '../../actor/behavior.ts';
+import { actorRef } from '../../actor/messages/message.ts';
+import { supervisorId } from '../../actor/space.ts';
+import { type ErrorRecord, packError, unpackError } from '../../base/errors.ts';
+import type { ReplicaRecord } from '../boot.ts';
 
 /** Notifies the supervisor that a node has failed, and why. */
 export interface StorageNotice {

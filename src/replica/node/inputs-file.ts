@@ -7,14 +7,14 @@
  * the whole identity of the code is as durable as the log.
  */
 import { dirname, join, relative, resolve } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import { nodeFileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import type { IdentifiedMachine } from './machine-identity.js';
-import { checksumOfFile, pathOf } from './module-graph.js';
-import type { ReceiptPlaces } from './receipt-file.js';
-import { otherCodeError } from './running-code.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import { nodeFileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import type { IdentifiedMachine } from './machine-identity.ts';
+import { checksumOfFile, pathOf } from './module-graph.ts';
+import type { ReceiptPlaces } from './receipt-file.ts';
+import { otherCodeError } from './running-code.ts';
 
 /** The path from the state machine's directory comes first, because the application may move. */
 type ListedFile = readonly [relativePath: string, path: string, checksum: number];

@@ -6,11 +6,11 @@
  * diagnostics channel, and read a file only with `readFileSync`, which is wrapped.
  */
 import { resolve } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import { importOnNode } from './machine-module.js';
-import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import { importOnNode } from './machine-module.ts';
+import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.ts';
 
 interface RequireEvent {
   readonly id: string;

@@ -10,12 +10,12 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { getEnvironmentData } from 'node:worker_threads';
-import { tryOrUndefined } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import { LateInputs } from './late-inputs.js';
-import { type MachineInputs, ownFilesOf } from './machine-probe.js';
-import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import { LateInputs } from './late-inputs.ts';
+import { type MachineInputs, ownFilesOf } from './machine-probe.ts';
+import { checksumOfFile, checksumOfModule, ModuleGraph, pathOf } from './module-graph.ts';
 
 /** A state machine, and its identity before any late input. */
 export interface IdentifiedMachine {

@@ -5,14 +5,14 @@
  */
 
 import { isAsyncFunction } from 'node:util/types';
-import { importUnbundled } from '../../actor/host.js';
-import { RaftError } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import { messageWithFlag } from '../../base/runtime/permission.js';
-import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
-import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.js';
-import { appendAdvice } from '../../storage/storage-error.js';
-import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
+import { importUnbundled } from '../../actor/host.ts';
+import { RaftError } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import { messageWithFlag } from '../../base/runtime/permission.ts';
+import type { Machine, MachineFactory } from '../../protocol/custom-machine.ts';
+import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.ts';
+import { appendAdvice } from '../../storage/storage-error.ts';
+import { absentMachineOf, isAbsentMachine } from './absent-machine.ts';
 
 /**
  * Replaces `import()`. Defined only when this code runs in the bundled node script

@@ -5,8 +5,8 @@
  * The state machine is loaded in a throwaway thread. On any other thread, a module that something
  * else has already imported would not load again, and what it depends on would go unnoticed.
  */
-import type { Inheritance } from '../../actor/supervisor/preloads.js';
-import { runTrial } from '../../actor/supervisor/trial-thread.js';
+import type { Inheritance } from '../../actor/supervisor/preloads.ts';
+import { runTrial } from '../../actor/supervisor/trial-thread.ts';
 
 /** What a state machine depends on once it has been created. Structured-cloneable. */
 export interface MachineInputs {

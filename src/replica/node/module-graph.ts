@@ -3,8 +3,8 @@
  * computes the checksums of their files.
  */
 import { fileURLToPath } from 'node:url';
-import { tryOrUndefined } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
 
 /** Taken before `late-inputs.ts` wraps it. */
 const { readFileSync } = process.getBuiltinModule('node:fs');

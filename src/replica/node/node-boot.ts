@@ -6,17 +6,17 @@
  * under virtual time (`lab/sim/node.ts`).
  */
 
-import type { ActorContext } from '../../actor/behavior.js';
-import { actorRef } from '../../actor/messages/message.js';
-import { supervisorId } from '../../actor/space.js';
-import type { MemberTable } from '../../base/memory/member-table.js';
-import { bootReplica, type Incarnation } from '../boot.js';
-import type { Exchange } from '../channel.js';
-import { bootWithInputLog, type LoggedReplica } from '../input-log/logged-boot.js';
-import { hostMachines, type Machines } from './node-machines.js';
-import type { ClusterHandlers, NodeNotice } from './node-notices.js';
-import type { NodeRecord } from './node-record.js';
-import type { OpenedStorage } from './node-storage.js';
+import type { ActorContext } from '../../actor/behavior.ts';
+import { actorRef } from '../../actor/messages/message.ts';
+import { supervisorId } from '../../actor/space.ts';
+import type { MemberTable } from '../../base/memory/member-table.ts';
+import { bootReplica, type Incarnation } from '../boot.ts';
+import type { Exchange } from '../channel.ts';
+import { bootWithInputLog, type LoggedReplica } from '../input-log/logged-boot.ts';
+import { hostMachines, type Machines } from './node-machines.ts';
+import type { ClusterHandlers, NodeNotice } from './node-notices.ts';
+import type { NodeRecord } from './node-record.ts';
+import type { OpenedStorage } from './node-storage.ts';
 
 /**
  * Boots a replica from an open storage, and records its inputs for playback if `recordTo` is set.

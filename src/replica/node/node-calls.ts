@@ -7,19 +7,19 @@
  * application's thread, uses a `MessagePort` (a _control call_). Other threads send a message to
  * the node's mailbox in shared memory, which works even while the application's thread is blocked.
  */
-import { type ControlMethods, callMethod } from '../../actor/control.js';
-import type { Delivered } from '../../actor/messages/messenger.js';
-import type { ErrorRecord } from '../../base/errors.js';
-import { isThenable } from '../../base/runtime/promises.js';
-import type { MemberChange, Raft } from '../../raft/index.js';
-import type { MachineNames } from '../../storage/descriptions.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { LogTail } from '../log-tail.js';
-import type { ChangeCondition, ChangeResult, LeaderView } from '../membership/leader-changes.js';
-import type { ExportOptions, ExportPart } from '../snapshots/export-stream.js';
-import type { ClosingSaveOptions } from './closing-save.js';
-import type { ReportQuery, Reports } from './node-reports.js';
-import type { TurnReport } from './turn-meter.js';
+import { type ControlMethods, callMethod } from '../../actor/control.ts';
+import type { Delivered } from '../../actor/messages/messenger.ts';
+import type { ErrorRecord } from '../../base/errors.ts';
+import { isThenable } from '../../base/runtime/promises.ts';
+import type { MemberChange, Raft } from '../../raft/index.ts';
+import type { MachineNames } from '../../storage/descriptions.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import type { LogTail } from '../log-tail.ts';
+import type { ChangeCondition, ChangeResult, LeaderView } from '../membership/leader-changes.ts';
+import type { ExportOptions, ExportPart } from '../snapshots/export-stream.ts';
+import type { ClosingSaveOptions } from './closing-save.ts';
+import type { ReportQuery, Reports } from './node-reports.ts';
+import type { TurnReport } from './turn-meter.ts';
 
 export interface NodeCalls {
   ping(): void;

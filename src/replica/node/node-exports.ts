@@ -5,15 +5,15 @@
  * This class limits the number of concurrent exports, and cancels those whose reader has stopped
  * reading.
  */
-import type { ActorContext } from '../../actor/behavior.js';
-import { RaftError } from '../../base/errors.js';
-import { MemberTable } from '../../base/memory/member-table.js';
-import { systemClock, type Timer } from '../../base/time/clock.js';
-import { storeBytesDefault } from '../../state-machine/capacity.js';
-import type { ReplicaRecord } from '../boot.js';
-import { notRecordable } from '../input-log/logged-boot.js';
-import type { Replica } from '../replica.js';
-import { type ExportOptions, type ExportPart, ExportStream } from '../snapshots/export-stream.js';
+import type { ActorContext } from '../../actor/behavior.ts';
+import { RaftError } from '../../base/errors.ts';
+import { MemberTable } from '../../base/memory/member-table.ts';
+import { systemClock, type Timer } from '../../base/time/clock.ts';
+import { storeBytesDefault } from '../../state-machine/capacity.ts';
+import type { ReplicaRecord } from '../boot.ts';
+import { notRecordable } from '../input-log/logged-boot.ts';
+import type { Replica } from '../replica.ts';
+import { type ExportOptions, type ExportPart, ExportStream } from '../snapshots/export-stream.ts';
 
 type Context = ActorContext<
   ReplicaRecord & { readonly recordTo?: unknown; readonly members: SharedArrayBuffer }

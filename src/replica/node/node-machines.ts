@@ -2,19 +2,19 @@
  * Loads the custom state machines of a node, and identifies their code. If the node has a data
  * directory, this also connects them to the files by which a replay is checked.
  */
-import { tryOrUndefined } from '../../base/errors.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import { MachineHost } from '../../state-machine/machine-host.js';
-import type { ReceiptStore } from '../../state-machine/receipts.js';
-import type { MachineIdentity } from '../../state-machine/replay-check.js';
-import { isAbsentMachine } from './absent-machine.js';
-import { InputsFile } from './inputs-file.js';
-import { type IdentifiedMachine, identifyMachine, identifyModules } from './machine-identity.js';
-import { loadMachine, loadMachineFactory } from './machine-module.js';
-import { type MachineInputs, probeMachine } from './machine-probe.js';
-import type { NodeRecord } from './node-record.js';
-import type { ReceiptFile } from './receipt-file.js';
-import { admitCode, otherCodeError } from './running-code.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import type { Machine } from '../../protocol/custom-machine.ts';
+import { MachineHost } from '../../state-machine/machine-host.ts';
+import type { ReceiptStore } from '../../state-machine/receipts.ts';
+import type { MachineIdentity } from '../../state-machine/replay-check.ts';
+import { isAbsentMachine } from './absent-machine.ts';
+import { InputsFile } from './inputs-file.ts';
+import { type IdentifiedMachine, identifyMachine, identifyModules } from './machine-identity.ts';
+import { loadMachine, loadMachineFactory } from './machine-module.ts';
+import { type MachineInputs, probeMachine } from './machine-probe.ts';
+import type { NodeRecord } from './node-record.ts';
+import type { ReceiptFile } from './receipt-file.ts';
+import { admitCode, otherCodeError } from './running-code.ts';
 
 /** The custom state machines of a node, by slot (the key under which each is registered). */
 export type Machines = ReadonlyMap<

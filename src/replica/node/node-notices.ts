@@ -4,10 +4,10 @@
  * leader or a storage failure. The supervisor handles them in `cluster/assembly.ts`.
  */
 
-import type { RaftMembership, Ready } from '../../raft/index.js';
-import type { DigestReport } from '../corruption/digest-tally.js';
-import type { OnceNotice, UsageNotice } from '../usage-warning.js';
-import type { StorageNotice } from './failed-node.js';
+import type { RaftMembership, Ready } from '../../raft/index.ts';
+import type { DigestReport } from '../corruption/digest-tally.ts';
+import type { OnceNotice, UsageNotice } from '../usage-warning.ts';
+import type { StorageNotice } from './failed-node.ts';
 
 /** Notifies the supervisor that a node's role, leader or term has changed. */
 export interface LeadershipNotice extends NonNullable<Ready['leadership']> {

@@ -8,11 +8,11 @@
  * `cluster/node-spec.ts` builds it, and `node.ts` runs the node.
  */
 
-import type { ReplicaRecord } from '../boot.js';
-import type { InputLogDestination } from '../input-log/logged-boot.js';
-import type { MachineInputs } from './machine-probe.js';
-import type { StorageRecord } from './node-storage.js';
-import type { RunningCode } from './running-code.js';
+import type { ReplicaRecord } from '../boot.ts';
+import type { InputLogDestination } from '../input-log/logged-boot.ts';
+import type { MachineInputs } from './machine-probe.ts';
+import type { StorageRecord } from './node-storage.ts';
+import type { RunningCode } from './running-code.ts';
 
 /** The options of the replica and of its storage, plus what the node needs to run on a thread. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {

@@ -4,22 +4,22 @@
  * contains a given write. Reports are plain JSON and never change the store.
  */
 
-import { systemClock } from '../../base/time/clock.js';
-import type { ElectionStatus, Raft } from '../../raft/index.js';
-import { type LockSurvey, surveyLocks } from '../../state-machine/queries/lock-survey.js';
+import { systemClock } from '../../base/time/clock.ts';
+import type { ElectionStatus, Raft } from '../../raft/index.ts';
+import { type LockSurvey, surveyLocks } from '../../state-machine/queries/lock-survey.ts';
 import {
   type KeyFacts,
   listKeys,
   type PrefixSurvey,
   surveyPrefixes,
-} from '../../state-machine/queries/survey.js';
-import type { StateMachine } from '../../state-machine/state-machine.js';
-import type { Work } from '../../state-machine/work.js';
-import type { StoredLog } from '../../storage/storage.js';
-import { entryOfBatch } from '../log-tail.js';
-import type { Replica } from '../replica.js';
-import type { NodeUsage } from '../usage-monitor.js';
-import type { Latency, WriteLatency } from './write-latency.js';
+} from '../../state-machine/queries/survey.ts';
+import type { StateMachine } from '../../state-machine/state-machine.ts';
+import type { Work } from '../../state-machine/work.ts';
+import type { StoredLog } from '../../storage/storage.ts';
+import { entryOfBatch } from '../log-tail.ts';
+import type { Replica } from '../replica.ts';
+import type { NodeUsage } from '../usage-monitor.ts';
+import type { Latency, WriteLatency } from './write-latency.ts';
 
 /** The result type of each report, by name. */
 export interface Reports {

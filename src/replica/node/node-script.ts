@@ -6,10 +6,10 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
-import { builtFile } from '../../built-file.js';
-import { readBytecode, saveBytecode } from './bytecode.js';
-import type * as node from './node.js';
-import { readSharedBytecode, shareBytecode } from './shared-bytecode.js';
+import { builtFile } from '../../built-file.ts';
+import { readBytecode, saveBytecode } from './bytecode.ts';
+import type * as node from './node.ts';
+import { readSharedBytecode, shareBytecode } from './shared-bytecode.ts';
 
 const scriptName = 'replica-bundle.js';
 

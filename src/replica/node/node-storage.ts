@@ -7,24 +7,24 @@
  * directory, because another process may then be using the files.
  */
 
-import { type ErrorRecord, isRaftError, unpackError } from '../../base/errors.js';
-import { systemClock } from '../../base/time/clock.js';
-import type { MachineNames, RecordedStart } from '../../storage/descriptions.js';
-import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
-import { recordStartInIdentity } from '../../storage/directory/identity.js';
-import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.js';
-import { FaultyFileSystem } from '../../storage/file-system/faulty.js';
-import { nodeFileSystem } from '../../storage/file-system/file-system.js';
-import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
+import { type ErrorRecord, isRaftError, unpackError } from '../../base/errors.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import type { MachineNames, RecordedStart } from '../../storage/descriptions.ts';
+import { GradualRemoval } from '../../storage/directory/gradual-removal.ts';
+import { recordStartInIdentity } from '../../storage/directory/identity.ts';
+import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.ts';
+import { FaultyFileSystem } from '../../storage/file-system/faulty.ts';
+import { nodeFileSystem } from '../../storage/file-system/file-system.ts';
+import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.ts';
 import {
   type FileStorageOptions,
   type MemoryStorageBuffers,
   openFileStorage,
   openMemoryStorage,
   type Storage,
-} from '../../storage/index.js';
-import { Fence } from '../../storage/owner/fence.js';
-import { ReceiptFile, type ReceiptPlaces } from './receipt-file.js';
+} from '../../storage/index.ts';
+import { Fence } from '../../storage/owner/fence.ts';
+import { ReceiptFile, type ReceiptPlaces } from './receipt-file.ts';
 
 /** Describes which storage to open. Structured-cloneable. */
 export type NodeStorage =

@@ -14,40 +14,40 @@
  * help. The node then does not crash, but becomes a `FailedNode`, which only reports the error.
  */
 
-import { runActor } from '../../actor/actor.js';
-import type { ActorContext, Behavior, InternalBehavior } from '../../actor/behavior.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { nodeDown } from '../../actor/request-errors.js';
-import { isRaftError } from '../../base/errors.js';
-import { collector } from '../../base/memory/collection.js';
-import { MemberTable } from '../../base/memory/member-table.js';
-import { SizeBoard } from '../../base/memory/size-board.js';
-import { nextTurn, systemClock } from '../../base/time/clock.js';
-import type { MemberChange } from '../../raft/index.js';
-import type { Work } from '../../state-machine/work.js';
-import type { MachineNames } from '../../storage/descriptions.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import { readAhead } from '../../storage/file-system/queued-file-system.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import { GaugeBoard, type Gauges } from '../gauges.js';
-import type { LoggedReplica } from '../input-log/logged-boot.js';
-import { tailOf } from '../log-tail.js';
-import type { ChangeCondition } from '../membership/leader-changes.js';
-import { costOf } from '../snapshots/pace.js';
-import { type ClosingSaveOptions, saveAtClose } from './closing-save.js';
-import { FailedNode, packFailure } from './failed-node.js';
-import { bootNode } from './node-boot.js';
-import { handleCall, type NodeCalls } from './node-calls.js';
-import { NodeExports } from './node-exports.js';
-import { loadMachines, type Machines } from './node-machines.js';
-import type { NodeRecord } from './node-record.js';
-import { reportOf } from './node-reports.js';
-import { isStorageFailure, type OpenedStorage, openNodeStorage } from './node-storage.js';
-import { RevisionTimeline } from './revision-timeline.js';
-import { stoppingMsMax, waitForFilesFreed } from './saving-limit.js';
-import { Timekeeper } from './timekeeper.js';
-import { TurnMeter } from './turn-meter.js';
-import { WriteLatency } from './write-latency.js';
+import { runActor } from '../../actor/actor.ts';
+import type { ActorContext, Behavior, InternalBehavior } from '../../actor/behavior.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import { nodeDown } from '../../actor/request-errors.ts';
+import { isRaftError } from '../../base/errors.ts';
+import { collector } from '../../base/memory/collection.ts';
+import { MemberTable } from '../../base/memory/member-table.ts';
+import { SizeBoard } from '../../base/memory/size-board.ts';
+import { nextTurn, systemClock } from '../../base/time/clock.ts';
+import type { MemberChange } from '../../raft/index.ts';
+import type { Work } from '../../state-machine/work.ts';
+import type { MachineNames } from '../../storage/descriptions.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import { readAhead } from '../../storage/file-system/queued-file-system.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import { GaugeBoard, type Gauges } from '../gauges.ts';
+import type { LoggedReplica } from '../input-log/logged-boot.ts';
+import { tailOf } from '../log-tail.ts';
+import type { ChangeCondition } from '../membership/leader-changes.ts';
+import { costOf } from '../snapshots/pace.ts';
+import { type ClosingSaveOptions, saveAtClose } from './closing-save.ts';
+import { FailedNode, packFailure } from './failed-node.ts';
+import { bootNode } from './node-boot.ts';
+import { handleCall, type NodeCalls } from './node-calls.ts';
+import { NodeExports } from './node-exports.ts';
+import { loadMachines, type Machines } from './node-machines.ts';
+import type { NodeRecord } from './node-record.ts';
+import { reportOf } from './node-reports.ts';
+import { isStorageFailure, type OpenedStorage, openNodeStorage } from './node-storage.ts';
+import { RevisionTimeline } from './revision-timeline.ts';
+import { stoppingMsMax, waitForFilesFreed } from './saving-limit.ts';
+import { Timekeeper } from './timekeeper.ts';
+import { TurnMeter } from './turn-meter.ts';
+import { WriteLatency } from './write-latency.ts';
 
 /**
  * Runs a node as the actor of the current worker thread. Resolves once the actor has started, and

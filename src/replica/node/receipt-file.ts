@@ -18,10 +18,10 @@
 import { truncateSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import { bootId } from '../../base/system/node-machine.js';
-import { wallClockMs } from '../../base/time/clock.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import { bootId } from '../../base/system/node-machine.ts';
+import { wallClockMs } from '../../base/time/clock.ts';
 import {
   type PendingEntries,
   type Receipt,
@@ -30,9 +30,9 @@ import {
   receiptBytes,
   writePendingNote,
   writeReceipt,
-} from '../../protocol/receipt.js';
-import { nodeFileSystem, type OpenFile } from '../../storage/file-system/file-system.js';
-import { storageFailure } from '../../storage/storage-error.js';
+} from '../../protocol/receipt.ts';
+import { nodeFileSystem, type OpenFile } from '../../storage/file-system/file-system.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
 
 /** The directories that contain a cluster's receipt files. Structured-cloneable. */
 export interface ReceiptPlaces {

@@ -16,8 +16,8 @@
  * that had begun by that time. Only the node writes to the timeline.
  */
 
-import type { EndedRun } from '../../state-machine/state.js';
-import type { StateMachine } from '../../state-machine/state-machine.js';
+import type { EndedRun } from '../../state-machine/state.ts';
+import type { StateMachine } from '../../state-machine/state-machine.ts';
 
 const rowsMax = 2 ** 12;
 /** Readers skip this many of the oldest rows, which the node may be overwriting concurrently. */

@@ -6,10 +6,10 @@
  * The first node to start records its version and the checksum of its code in shared memory. Other
  * code is admitted only under a new version that lists a recorded one in `replays`.
  */
-import { RaftError } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { MachineHost } from '../../state-machine/machine-host.js';
+import { RaftError } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { MachineHost } from '../../state-machine/machine-host.ts';
 
 /** How many versions of one state machine a cluster can start before it has to be reopened. */
 const versionsMax = 256;

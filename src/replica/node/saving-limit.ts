@@ -3,8 +3,8 @@
  * (`SavingLimit`), and how long it waits for the files that it has deleted to be closed
  * (`waitForFilesFreed`).
  */
-import { backgroundCloses, closeWaitingDescriptors } from '../../base/system/background-close.js';
-import { systemClock } from '../../base/time/clock.js';
+import { backgroundCloses, closeWaitingDescriptors } from '../../base/system/background-close.ts';
+import { systemClock } from '../../base/time/clock.ts';
 
 /**
  * The snapshot time limit for a single node that is being stopped. Other nodes may be waiting to

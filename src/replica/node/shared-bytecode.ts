@@ -10,8 +10,8 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
-import { tryOrUndefined } from '../../base/errors.js';
-import { bytecodePath, mayUseBytecode } from './bytecode.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { bytecodePath, mayUseBytecode } from './bytecode.ts';
 
 interface Shared {
   /** The file's inode, size and change time before it was compiled. V8 checks only the length. */

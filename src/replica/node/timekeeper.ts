@@ -9,11 +9,11 @@
  * all nodes and clients share.
  */
 
-import type { Space } from '../../actor/space.js';
-import type { Member, MemberTable } from '../../base/memory/member-table.js';
-import type { Clock } from '../../base/time/clock.js';
-import type { RaftOptions } from '../../raft/index.js';
-import type { FlushOptions, Replica } from '../replica.js';
+import type { Space } from '../../actor/space.ts';
+import type { Member, MemberTable } from '../../base/memory/member-table.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { RaftOptions } from '../../raft/index.ts';
+import type { FlushOptions, Replica } from '../replica.ts';
 
 /**
  * A healthy cluster responds within this time. A call that takes longer wakes the quiescent nodes.

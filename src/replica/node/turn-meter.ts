@@ -6,9 +6,9 @@
  * Turns during which a snapshot is being written are counted separately, to show the impact of
  * snapshots.
  */
-import { nodePerfHooks } from '../../base/runtime/builtins.js';
-import { systemClock, type Timer } from '../../base/time/clock.js';
-import { CpuWait } from './cpu-wait.js';
+import { nodePerfHooks } from '../../base/runtime/builtins.ts';
+import { systemClock, type Timer } from '../../base/time/clock.ts';
+import { CpuWait } from './cpu-wait.ts';
 
 /** Statistics on a node's slowest event-loop iterations. */
 export interface LongTurns {

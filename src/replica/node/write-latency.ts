@@ -5,7 +5,7 @@
  *
  * Measuring starts with the first request for a report, and stops when the requests do.
  */
-import type { Gauges } from '../gauges.js';
+import type { Gauges } from '../gauges.ts';
 
 export interface Latency {
   /** The median latency, or `null` if there were no recent writes. */

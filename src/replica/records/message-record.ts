@@ -15,17 +15,17 @@
  * response is that of its request followed by `Response`.
  */
 
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { tryOrUndefined } from '../../base/errors.js';
-import { jsonText } from '../../base/print/json-text.js';
-import { stringText } from '../../base/print/string-text.js';
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op, opName } from '../../protocol/command.js';
-import { configurationText } from '../../protocol/configuration-entry.js';
-import { clientFrame, rejectionReason } from '../../protocol/frames.js';
-import { decodeValue } from '../../protocol/value.js';
-import type { Entry, Message, MessageKind } from '../../raft/message.js';
-import { decodeMessage, fieldsOf } from '../wire.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { jsonText } from '../../base/print/json-text.ts';
+import { stringText } from '../../base/print/string-text.ts';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op, opName } from '../../protocol/command.ts';
+import { configurationText } from '../../protocol/configuration-entry.ts';
+import { clientFrame, rejectionReason } from '../../protocol/frames.ts';
+import { decodeValue } from '../../protocol/value.ts';
+import type { Entry, Message, MessageKind } from '../../raft/message.ts';
+import { decodeMessage, fieldsOf } from '../wire.ts';
 
 /** Any JSON value. */
 export type RecordValue = null | boolean | number | string | readonly RecordValue[] | RecordFields;

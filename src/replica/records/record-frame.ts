@@ -5,22 +5,22 @@
  *
  * `message-record.ts` defines the record format and converts in the other direction.
  */
-import type { Lane } from '../../actor/mailbox/link.js';
-import { RaftError } from '../../base/errors.js';
-import { BatchWriter } from '../../protocol/batch-writer.js';
-import { batchHeaderBytes, op as opCode } from '../../protocol/command.js';
-import { clientFrame } from '../../protocol/frames.js';
-import { valueByteLength } from '../../protocol/value.js';
-import type { Entry, Message, MessageKind } from '../../raft/message.js';
-import type { Channel } from '../channel.js';
-import { encodeMessage, fieldsOf } from '../wire.js';
+import type { Lane } from '../../actor/mailbox/link.ts';
+import { RaftError } from '../../base/errors.ts';
+import { BatchWriter } from '../../protocol/batch-writer.ts';
+import { batchHeaderBytes, op as opCode } from '../../protocol/command.ts';
+import { clientFrame } from '../../protocol/frames.ts';
+import { valueByteLength } from '../../protocol/value.ts';
+import type { Entry, Message, MessageKind } from '../../raft/message.ts';
+import type { Channel } from '../channel.ts';
+import { encodeMessage, fieldsOf } from '../wire.ts';
 import {
   type MessageRecord,
   type RecordFields,
   type RecordValue,
   recordField,
   recordType,
-} from './message-record.js';
+} from './message-record.ts';
 
 /** A frame without a sender or receiver. */
 export interface BareFrame {

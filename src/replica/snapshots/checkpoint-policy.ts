@@ -8,7 +8,7 @@
  * when the custom state machines have become idle. `isCheckpointDue` applies to a running node, and
  * `isWorthSavingAtClose` to one that is shutting down.
  */
-import type { LogAmount } from './pace.js';
+import type { LogAmount } from './pace.ts';
 
 export interface CheckpointInputs {
   /** The entries, bytes and commands that were applied since the last snapshot. */

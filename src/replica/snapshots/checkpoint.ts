@@ -10,11 +10,11 @@
  *                                            └──saved──> log-space.ts trims the log
  */
 
-import { keyPaddingBytes } from '../../state-machine/capacity.js';
-import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
-import type { SnapshotName } from '../../storage/storage.js';
-import { machineIsAbsent } from '../node/absent-machine.js';
-import type { ReplicaParts } from '../replica-options.js';
+import { keyPaddingBytes } from '../../state-machine/capacity.ts';
+import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.ts';
+import type { SnapshotName } from '../../storage/storage.ts';
+import { machineIsAbsent } from '../node/absent-machine.ts';
+import type { ReplicaParts } from '../replica-options.ts';
 import {
   type CheckpointInputs,
   changesBytes,
@@ -25,12 +25,12 @@ import {
   ticksUntilLogSave,
   ticksUntilMachineSave,
   wouldFreeSpace,
-} from './checkpoint-policy.js';
-import type { ExportStream } from './export-stream.js';
-import type { LogSpace } from './log-space.js';
-import { costOf, type Pace } from './pace.js';
-import { PartialCheckpoints } from './partial-checkpoints.js';
-import { type CheckpointTarget, SnapshotWriter } from './snapshot-writer.js';
+} from './checkpoint-policy.ts';
+import type { ExportStream } from './export-stream.ts';
+import type { LogSpace } from './log-space.ts';
+import { costOf, type Pace } from './pace.ts';
+import { PartialCheckpoints } from './partial-checkpoints.ts';
+import { type CheckpointTarget, SnapshotWriter } from './snapshot-writer.ts';
 
 export interface CheckpointParts extends ReplicaParts {
   readonly space: LogSpace;

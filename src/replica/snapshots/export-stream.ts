@@ -8,8 +8,8 @@
  * every overwritten version of a key until the snapshot is finished. Under a memory limit, the node
  * delays the clients' writes to keep that buffer small.
  */
-import { RaftError } from '../../base/errors.js';
-import type { SnapshotName } from '../../storage/storage.js';
+import { RaftError } from '../../base/errors.ts';
+import type { SnapshotName } from '../../storage/storage.ts';
 
 export interface ExportOptions {
   /** A unique id for the export, chosen by the caller. */

@@ -12,11 +12,11 @@
  *
  * The cluster then sleeps until the next write, whether or not the files have shrunk.
  */
-import type { Raft } from '../../raft/index.js';
-import type { Applier } from '../applier.js';
-import type { Proposer } from '../proposer.js';
-import type { Checkpoint } from './checkpoint.js';
-import { pauseTicks } from './checkpoint-policy.js';
+import type { Raft } from '../../raft/index.ts';
+import type { Applier } from '../applier.ts';
+import type { Proposer } from '../proposer.ts';
+import type { Checkpoint } from './checkpoint.ts';
+import { pauseTicks } from './checkpoint-policy.ts';
 
 const entriesPerIdlePeriod = 2;
 /** The idle time before each entry, which lets every node finish its snapshot first. */

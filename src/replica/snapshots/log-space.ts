@@ -12,8 +12,8 @@
  * On disk, the default capacity grows with the snapshot. A large store can thus take snapshots less
  * often, which keeps their cost per write the same as in a small store.
  */
-import type { ReplicaParts } from '../replica-options.js';
-import type { LogAmount } from './pace.js';
+import type { ReplicaParts } from '../replica-options.ts';
+import type { LogAmount } from './pace.ts';
 
 /**
  * The space that must remain free in the log after an append, by purpose. It is given in three

@@ -9,9 +9,9 @@
  *
  * `Pace` counts bytes and ticks and never reads a clock, so it is deterministic in the simulator.
  */
-import { pieceBytes } from '../../protocol/snapshot-format.js';
-import type { Work } from '../../state-machine/work.js';
-import { type NodeBounds, nodeBounds } from '../bounds.js';
+import { pieceBytes } from '../../protocol/snapshot-format.ts';
+import type { Work } from '../../state-machine/work.ts';
+import { type NodeBounds, nodeBounds } from '../bounds.ts';
 
 export interface LogAmount {
   readonly entries: number;

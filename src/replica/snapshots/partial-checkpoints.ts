@@ -11,8 +11,8 @@
  * partial one replaces it if `areAllowed`. The next full snapshot can then reuse the memory,
  * instead of needing space for a second copy.
  */
-import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
-import type { ReplicaParts } from '../replica-options.js';
+import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.ts';
+import type { ReplicaParts } from '../replica-options.ts';
 
 /**
  * A partial snapshot still copies sessions, leases and custom state machines. To amortize that, the

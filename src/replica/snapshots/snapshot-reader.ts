@@ -7,13 +7,13 @@
  * shared memory instead of containing them. `completeSnapshot` must expand it before it can be
  * loaded.
  */
-import { corruptSnapshot } from '../../protocol/snapshot-format.js';
-import { wholeSnapshotOf } from '../../state-machine/snapshot/partial-snapshot.js';
-import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
-import type { StateMachine } from '../../state-machine/state-machine.js';
-import { finish, type Work } from '../../state-machine/work.js';
-import type { Storage } from '../../storage/storage.js';
-import { nodeBounds } from '../bounds.js';
+import { corruptSnapshot } from '../../protocol/snapshot-format.ts';
+import { wholeSnapshotOf } from '../../state-machine/snapshot/partial-snapshot.ts';
+import { membershipIn } from '../../state-machine/snapshot/snapshot-header.ts';
+import type { StateMachine } from '../../state-machine/state-machine.ts';
+import { finish, type Work } from '../../state-machine/work.ts';
+import type { Storage } from '../../storage/storage.ts';
+import { nodeBounds } from '../bounds.ts';
 
 const headerBytes = 2 ** 12;
 

@@ -3,9 +3,9 @@
  * checkpoint), to any number of export streams (backups), or to both, so the state is serialized
  * only once. `checkpoint.ts` decides when to start a writer and how much it writes per call.
  */
-import type { StateSnapshot } from '../../protocol/snapshot-format.js';
-import type { SnapshotName, SnapshotSink, StorageResult } from '../../storage/storage.js';
-import type { ExportStream } from './export-stream.js';
+import type { StateSnapshot } from '../../protocol/snapshot-format.ts';
+import type { SnapshotName, SnapshotSink, StorageResult } from '../../storage/storage.ts';
+import type { ExportStream } from './export-stream.ts';
 
 /** The storage destination of a checkpoint, with its callbacks. */
 export interface CheckpointTarget {

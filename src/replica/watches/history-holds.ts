@@ -7,10 +7,10 @@
  * A hold is released when its client says so, when the client disconnects, or when the history has
  * dropped the revision anyway because of its size limit or `compact`. Holds never time out.
  */
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import { holdHeaderBytes } from '../../protocol/frames.js';
-import type { History } from '../../state-machine/keys/history.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import { holdHeaderBytes } from '../../protocol/frames.ts';
+import type { History } from '../../state-machine/keys/history.ts';
 
 interface ClientHolds {
   /**

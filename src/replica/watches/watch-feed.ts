@@ -16,8 +16,8 @@
  * which watches missed a change. A watch on a range without changes therefore misses nothing,
  * however long its client is unresponsive.
  */
-import type { OrderedChannel } from '../../protocol/ordered-channel.js';
-import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import type { OrderedChannel } from '../../protocol/ordered-channel.ts';
+import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.ts';
 import {
   addIds,
   addMissed,
@@ -26,12 +26,12 @@ import {
   type WatchRequest,
   type WatchRow,
   writeReportHead,
-} from '../../protocol/watch-message.js';
-import type { ChangeNumber, History } from '../../state-machine/keys/history.js';
-import { firstRevision, type Records } from '../../state-machine/keys/records.js';
-import { addEntry } from '../../state-machine/queries/range-read.js';
-import type { NodeBounds } from '../bounds.js';
-import type { WatchIndex } from './watch-index.js';
+} from '../../protocol/watch-message.ts';
+import type { ChangeNumber, History } from '../../state-machine/keys/history.ts';
+import { firstRevision, type Records } from '../../state-machine/keys/records.ts';
+import { addEntry } from '../../state-machine/queries/range-read.ts';
+import type { NodeBounds } from '../bounds.ts';
+import type { WatchIndex } from './watch-index.ts';
 
 export interface FedWatch extends WatchRow {
   readonly feed: WatchFeed;

@@ -6,10 +6,10 @@
  * tree: a treap ordered by range start, in which each node records the highest range end in its
  * subtree.
  */
-import { viewOf } from '../../protocol/bytes.js';
-import { isOnceKey } from '../../protocol/once-keys.js';
-import type { KeyString } from '../../protocol/watch-message.js';
-import { type ByteSource, hashOf } from '../../state-machine/keys/key-table.js';
+import { viewOf } from '../../protocol/bytes.ts';
+import { isOnceKey } from '../../protocol/once-keys.ts';
+import type { KeyString } from '../../protocol/watch-message.ts';
+import { type ByteSource, hashOf } from '../../state-machine/keys/key-table.ts';
 
 export interface Watched {
   readonly start: KeyString;

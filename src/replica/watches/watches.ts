@@ -14,18 +14,18 @@
  * This class also tracks holds (`HistoryHolds`), by which clients keep the old revisions that they
  * still need from being discarded.
  */
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import { clientFrame, topicsOfClient } from '../../protocol/frames.js';
-import { OrderedChannel, topicOf } from '../../protocol/ordered-channel.js';
-import { decodeRequest } from '../../protocol/watch-message.js';
-import type { ChangeNumber, History } from '../../state-machine/keys/history.js';
-import type { Records } from '../../state-machine/keys/records.js';
-import type { NodeBounds } from '../bounds.js';
-import { type Origin, originOf, type Replies } from '../replies.js';
-import { HistoryHolds } from './history-holds.js';
-import { type FedWatch, WatchFeed } from './watch-feed.js';
-import { WatchIndex } from './watch-index.js';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import { clientFrame, topicsOfClient } from '../../protocol/frames.ts';
+import { OrderedChannel, topicOf } from '../../protocol/ordered-channel.ts';
+import { decodeRequest } from '../../protocol/watch-message.ts';
+import type { ChangeNumber, History } from '../../state-machine/keys/history.ts';
+import type { Records } from '../../state-machine/keys/records.ts';
+import type { NodeBounds } from '../bounds.ts';
+import { type Origin, originOf, type Replies } from '../replies.ts';
+import { HistoryHolds } from './history-holds.ts';
+import { type FedWatch, WatchFeed } from './watch-feed.ts';
+import { WatchIndex } from './watch-index.ts';
 
 /** The parts of a replica that watches depend on. */
 export interface NodeWatchParts {

@@ -3,7 +3,7 @@
  * and relays their requests to the Raft nodes. No option changes them. The simulator sets tiny
  * values to reach the code that handles each limit.
  */
-import { clientBounds } from '../../client/bounds.js';
+import { clientBounds } from '../../client/bounds.ts';
 
 export interface GatewayLimits {
   /** The maximum number of requests in flight to the nodes, across all connections. */

@@ -8,11 +8,11 @@
  * the client has too many unsent responses.
  */
 
-import { packError } from '../../base/errors.js';
-import type { Connection } from '../../base/system/system.js';
-import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
-import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
-import type { GatewayLimits } from './bounds.js';
+import { packError } from '../../base/errors.ts';
+import type { Connection } from '../../base/system/system.ts';
+import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.ts';
+import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.ts';
+import type { GatewayLimits } from './bounds.ts';
 
 /** The gateway, as a connection sees it. */
 export interface ConnectionOwner {

@@ -19,28 +19,28 @@
  * - `Owners` tells the nodes whether the owner of a lease is still alive.
  */
 
-import { runActor } from '../../actor/actor.js';
-import type { ActorContext, Behavior } from '../../actor/behavior.js';
-import type { ControlMethods } from '../../actor/control.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import { MemberTable } from '../../base/memory/member-table.js';
-import { nodeSystem } from '../../base/system/node-system.js';
-import type { Connection, System } from '../../base/system/system.js';
-import type { Clock } from '../../base/time/clock.js';
-import { FailureBoard } from '../../client/routing/failure-board.js';
-import { Routing } from '../../client/routing/routing.js';
-import { bytesIn } from '../../protocol/bytes.js';
+import { runActor } from '../../actor/actor.ts';
+import type { ActorContext, Behavior } from '../../actor/behavior.ts';
+import type { ControlMethods } from '../../actor/control.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import { MemberTable } from '../../base/memory/member-table.ts';
+import { nodeSystem } from '../../base/system/node-system.ts';
+import type { Connection, System } from '../../base/system/system.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { FailureBoard } from '../../client/routing/failure-board.ts';
+import { Routing } from '../../client/routing/routing.ts';
+import { bytesIn } from '../../protocol/bytes.ts';
 import {
   clientFrame,
   gatewayFrame,
   peerOwnerBytes,
   readHeaderBytes,
   topicsOfClient,
-} from '../../protocol/frames.js';
-import type { ClusterEvent } from '../../status/event.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import type { FrameReader } from '../socket/frames.js';
+} from '../../protocol/frames.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import type { FrameReader } from '../socket/frames.ts';
 import {
   type ClientNotice,
   type NodesNotice,
@@ -49,19 +49,19 @@ import {
   protocolError,
   protocolFor,
   readNotice,
-} from '../socket/notices.js';
-import { PipeGuard } from '../socket/pipe-key.js';
-import { hostName, SocketFolder } from '../socket/socket-folder.js';
-import { type GatewayLimits, gatewayLimits } from './bounds.js';
-import { ClientConnection, type ConnectionOwner } from './connection.js';
-import { GatewayHolds } from './holds.js';
-import { MemoryResponder } from './memory-responder.js';
-import { NodeLinks } from './node-links.js';
-import { NodeMemories } from './node-memories.js';
-import { Owners } from './owners.js';
-import { clientsMax, GatewayReception } from './reception.js';
-import { headOf, Relay } from './relay.js';
-import type { GatewayNodes, GatewayRecord } from './startup-record.js';
+} from '../socket/notices.ts';
+import { PipeGuard } from '../socket/pipe-key.ts';
+import { hostName, SocketFolder } from '../socket/socket-folder.ts';
+import { type GatewayLimits, gatewayLimits } from './bounds.ts';
+import { ClientConnection, type ConnectionOwner } from './connection.ts';
+import { GatewayHolds } from './holds.ts';
+import { MemoryResponder } from './memory-responder.ts';
+import { NodeLinks } from './node-links.ts';
+import { NodeMemories } from './node-memories.ts';
+import { Owners } from './owners.ts';
+import { clientsMax, GatewayReception } from './reception.ts';
+import { headOf, Relay } from './relay.ts';
+import type { GatewayNodes, GatewayRecord } from './startup-record.ts';
 
 /** A connection that has not completed the handshake is closed after this time. */
 const helloMsMax = 10_000;

@@ -7,12 +7,12 @@
  * therefore sends the union of its clients' holds. Each client is identified by its _owner name_,
  * the unique name under which it owns leases and locks.
  */
-import type { ActorId } from '../../actor/space.js';
-import { clientBounds } from '../../client/bounds.js';
-import { holdBody } from '../../client/watches/history-holds.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
-import type { NodeFrame, NodeLinks } from './node-links.js';
+import type { ActorId } from '../../actor/space.ts';
+import { clientBounds } from '../../client/bounds.ts';
+import { holdBody } from '../../client/watches/history-holds.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import { clientFrame, holdHeaderBytes } from '../../protocol/frames.ts';
+import type { NodeFrame, NodeLinks } from './node-links.ts';
 
 /**
  * A client needs all history from `lowerBound` on (infinite if none), and the exact `revisions`.

@@ -5,17 +5,17 @@
  * as if a node had sent it. Any read that cannot be served this way is relayed to a node.
  */
 
-import { isOneBatch } from '../../protocol/batch-check.js';
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { type ByteRange, bytesIn, viewOf } from '../../protocol/bytes.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { entryBytes, writeEntry } from '../../protocol/entry.js';
-import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.js';
-import { outcome } from '../../protocol/outcome.js';
-import { ResponseWriter } from '../../protocol/response.js';
-import { PieceBuffer } from '../../protocol/snapshot-format.js';
-import { isAbsent, type StoreReader } from '../../state-machine/reader.js';
-import type { GatewayLimits } from './bounds.js';
+import { isOneBatch } from '../../protocol/batch-check.ts';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { type ByteRange, bytesIn, viewOf } from '../../protocol/bytes.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { entryBytes, writeEntry } from '../../protocol/entry.ts';
+import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { ResponseWriter } from '../../protocol/response.ts';
+import { PieceBuffer } from '../../protocol/snapshot-format.ts';
+import { isAbsent, type StoreReader } from '../../state-machine/reader.ts';
+import type { GatewayLimits } from './bounds.ts';
 
 export class MemoryResponder {
   readonly #reader: StoreReader;

@@ -5,10 +5,10 @@
  * they are queued until `flush`. Each frame has a subject, and only the latest frame per subject
  * stays queued.
  */
-import type { ActorContext } from '../../actor/behavior.js';
-import type { Lane } from '../../actor/mailbox/link.js';
-import type { ActorId } from '../../actor/space.js';
-import type { MemberTable } from '../../base/memory/member-table.js';
+import type { ActorContext } from '../../actor/behavior.ts';
+import type { Lane } from '../../actor/mailbox/link.ts';
+import type { ActorId } from '../../actor/space.ts';
+import type { MemberTable } from '../../base/memory/member-table.ts';
 
 export interface NodeFrame {
   readonly lane: Lane;

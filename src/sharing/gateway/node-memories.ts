@@ -6,12 +6,12 @@
  * whenever a node is added or removed.
  */
 
-import { collector } from '../../base/memory/collection.js';
-import type { NodeId } from '../../raft/index.js';
-import { RevisionTimeline } from '../../replica/node/revision-timeline.js';
-import { StoreReader } from '../../state-machine/reader.js';
-import type { EndedRun } from '../../state-machine/state.js';
-import type { GatewayNodes } from './startup-record.js';
+import { collector } from '../../base/memory/collection.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { RevisionTimeline } from '../../replica/node/revision-timeline.ts';
+import { StoreReader } from '../../state-machine/reader.ts';
+import type { EndedRun } from '../../state-machine/state.ts';
+import type { GatewayNodes } from './startup-record.ts';
 
 export interface NodeMemory {
   readonly gauges: SharedArrayBuffer;

@@ -8,11 +8,11 @@
  * application's thread. Arguments come from another process, so each one is validated.
  */
 
-import type { ActorContext } from '../../actor/behavior.js';
-import { type ActorRef, actorRef } from '../../actor/messages/message.js';
-import { supervisorId } from '../../actor/space.js';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import { MemberTable, startsOf } from '../../base/memory/member-table.js';
+import type { ActorContext } from '../../actor/behavior.ts';
+import { type ActorRef, actorRef } from '../../actor/messages/message.ts';
+import { supervisorId } from '../../actor/space.ts';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import { MemberTable, startsOf } from '../../base/memory/member-table.ts';
 import {
   checkOption,
   checkOptions,
@@ -23,18 +23,18 @@ import {
   oneOf,
   optionError,
   unknownNode,
-} from '../../base/options/options.js';
-import { sleep, systemClock } from '../../base/time/clock.js';
-import { FailureBoard } from '../../client/routing/failure-board.js';
-import { GaugeBoard } from '../../replica/gauges.js';
+} from '../../base/options/options.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
+import { FailureBoard } from '../../client/routing/failure-board.ts';
+import { GaugeBoard } from '../../replica/gauges.ts';
 import type {
   NodeCall,
   NodeCallResult,
   NodeCalls,
   NodeHandlers,
-} from '../../replica/node/node-calls.js';
-import type { NodeStatus, ReportQuery, Reports } from '../../status/status.js';
-import { type NodeFacts, nodeStatusOf } from '../../status/status-builder.js';
+} from '../../replica/node/node-calls.ts';
+import type { NodeStatus, ReportQuery, Reports } from '../../status/status.ts';
+import { type NodeFacts, nodeStatusOf } from '../../status/status-builder.ts';
 import type {
   ChangeOrder,
   ClusterUpdates,
@@ -42,10 +42,10 @@ import type {
   MembersView,
   OperatorHandlers,
   OperatorMethods,
-} from '../socket/operator-messages.js';
-import type { Presence } from '../socket/presence.js';
-import type { NodeMemories } from './node-memories.js';
-import type { GatewayRecord } from './startup-record.js';
+} from '../socket/operator-messages.ts';
+import type { Presence } from '../socket/presence.ts';
+import type { NodeMemories } from './node-memories.ts';
+import type { GatewayRecord } from './startup-record.ts';
 
 export interface CallSignals {
   /** Aborted when the caller no longer waits for the result. */

@@ -16,10 +16,10 @@
  *   TTL.
  */
 
-import type { Connection } from '../../base/system/system.js';
-import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.js';
-import type { SocketFolder } from '../socket/socket-folder.js';
-import type { NodeLinks } from './node-links.js';
+import type { Connection } from '../../base/system/system.ts';
+import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.ts';
+import type { SocketFolder } from '../socket/socket-folder.ts';
+import type { NodeLinks } from './node-links.ts';
 
 export interface OwnersParts {
   readonly folder: Pick<SocketFolder, 'connect' | 'remove' | 'system'>;

@@ -11,31 +11,31 @@
  * hosts is not on disk, so every client keeps a copy and hands it to the next host.
  */
 
-import type { ActorContext } from '../../actor/behavior.js';
-import { packError, RaftError } from '../../base/errors.js';
-import type { Clock } from '../../base/time/clock.js';
-import { timeOf } from '../../base/time/thread-time.js';
-import { isPeerOwner } from '../../protocol/frames.js';
+import type { ActorContext } from '../../actor/behavior.ts';
+import { packError, RaftError } from '../../base/errors.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { timeOf } from '../../base/time/thread-time.ts';
+import { isPeerOwner } from '../../protocol/frames.ts';
 import {
   type ClientNotice,
   checkAgreement,
   type Hello,
   protocolError,
   protocolFor,
-} from '../socket/notices.js';
+} from '../socket/notices.ts';
 import {
   amendHosts,
   type ConnectedClient,
   type HostRun,
   mergeHosts,
   readRun,
-} from '../socket/presence.js';
-import type { GatewayLimits } from './bounds.js';
-import type { ClientConnection } from './connection.js';
-import type { NodeMemories } from './node-memories.js';
-import { OperatorCalls } from './operator-calls.js';
-import { RevisionFinder } from './revision-finder.js';
-import type { GatewayRecord } from './startup-record.js';
+} from '../socket/presence.ts';
+import type { GatewayLimits } from './bounds.ts';
+import type { ClientConnection } from './connection.ts';
+import type { NodeMemories } from './node-memories.ts';
+import { OperatorCalls } from './operator-calls.ts';
+import { RevisionFinder } from './revision-finder.ts';
+import type { GatewayRecord } from './startup-record.ts';
 
 /** The maximum number of concurrently connected clients. */
 export const clientsMax = 1_024;

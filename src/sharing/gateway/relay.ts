@@ -8,11 +8,11 @@
  * messages) is mapped into a range that belongs to its connection. Session ids are in the frame
  * bodies, and pass through unchanged.
  */
-import type { ActorContext } from '../../actor/behavior.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
-import type { Clock } from '../../base/time/clock.js';
-import { bytesIn } from '../../protocol/bytes.js';
+import type { ActorContext } from '../../actor/behavior.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { bytesIn } from '../../protocol/bytes.ts';
 import {
   clientFrame,
   noActor,
@@ -20,12 +20,12 @@ import {
   rejectionBytes,
   rejectionCode,
   topicsOfClient,
-} from '../../protocol/frames.js';
-import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
-import type { FrameReader } from '../socket/frames.js';
-import { protocolError } from '../socket/notices.js';
-import type { GatewayLimits } from './bounds.js';
-import type { ClientConnection } from './connection.js';
+} from '../../protocol/frames.ts';
+import { setTopic, topicOf } from '../../protocol/ordered-channel.ts';
+import type { FrameReader } from '../socket/frames.ts';
+import { protocolError } from '../socket/notices.ts';
+import type { GatewayLimits } from './bounds.ts';
+import type { ClientConnection } from './connection.ts';
 
 interface Pending {
   readonly connection: ClientConnection;

@@ -7,8 +7,8 @@
  * clock, and this class looks it up in each node's `RevisionTimeline`, which maps times to
  * revisions. When in doubt, the result is too early rather than too late.
  */
-import { type Clock, sleep } from '../../base/time/clock.js';
-import type { NodeMemories } from './node-memories.js';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import type { NodeMemories } from './node-memories.ts';
 
 const pollEveryMs = 5;
 

@@ -2,12 +2,12 @@
  * The startup data of the gateway, the actor that serves a cluster to other processes over a
  * socket. The data is sent to the gateway's thread, so it must be structured-cloneable.
  */
-import type { MemberRow } from '../../base/memory/member-table.js';
-import type { EndedRun } from '../../state-machine/state.js';
-import type { Settings, Welcome } from '../socket/notices.js';
-import type { HostRun } from '../socket/presence.js';
-import type { SocketPlaces } from '../socket/socket-folder.js';
-import type { GatewayLimits } from './bounds.js';
+import type { MemberRow } from '../../base/memory/member-table.ts';
+import type { EndedRun } from '../../state-machine/state.ts';
+import type { Settings, Welcome } from '../socket/notices.ts';
+import type { HostRun } from '../socket/presence.ts';
+import type { SocketPlaces } from '../socket/socket-folder.ts';
+import type { GatewayLimits } from './bounds.ts';
 
 /**
  * Who may connect. Operators, such as CLI commands, always may. Applications may connect only if

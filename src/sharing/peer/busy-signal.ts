@@ -6,9 +6,9 @@
  * finished. If it dies, the kernel closes the connections. Either way, the waiting processes wake
  * up immediately.
  */
-import type { Connection } from '../../base/system/system.js';
-import { sleep } from '../../base/time/clock.js';
-import type { SocketFolder } from '../socket/socket-folder.js';
+import type { Connection } from '../../base/system/system.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { SocketFolder } from '../socket/socket-folder.ts';
 
 export const busyName = 'busy';
 /**

@@ -7,14 +7,14 @@
  * to the next host or rejected.
  */
 
-import { stopped } from '../../api/store-errors.js';
-import { RaftError, unpackError } from '../../base/errors.js';
-import { CallDeadline } from '../../base/time/call-deadline.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import { momentOf } from '../../base/time/thread-time.js';
-import type { WaitOptions } from '../../base/time/waiting.js';
-import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
-import type { HostConnection } from './host-connection.js';
+import { stopped } from '../../api/store-errors.ts';
+import { RaftError, unpackError } from '../../base/errors.ts';
+import { CallDeadline } from '../../base/time/call-deadline.ts';
+import { type Clock, systemClock } from '../../base/time/clock.ts';
+import { momentOf } from '../../base/time/thread-time.ts';
+import type { WaitOptions } from '../../base/time/waiting.ts';
+import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.ts';
+import type { HostConnection } from './host-connection.ts';
 
 interface OpenCall {
   readonly notice: ClientNotice;

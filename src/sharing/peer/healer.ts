@@ -7,12 +7,12 @@
  * another process can take over.
  */
 
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import type { Clock, Timer } from '../../base/time/clock.js';
-import type { NodeFailure } from '../../client/routing/failure-board.js';
-import type { NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import type { Hosted } from './hosted.js';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import type { Clock, Timer } from '../../base/time/clock.ts';
+import type { NodeFailure } from '../../client/routing/failure-board.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import type { Hosted } from './hosted.ts';
 
 /**
  * The failures that a restart may fix. Files that are lost, corrupt or of another version would

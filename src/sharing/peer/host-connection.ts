@@ -6,9 +6,9 @@
  * buffered until `drain`.
  */
 
-import { isRaftError, unpackError } from '../../base/errors.js';
-import type { Connection } from '../../base/system/system.js';
-import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
+import { isRaftError, unpackError } from '../../base/errors.ts';
+import type { Connection } from '../../base/system/system.ts';
+import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.ts';
 import {
   addNotice,
   type ClientNotice,
@@ -20,8 +20,8 @@ import {
   protocolError,
   readNotice,
   type Welcome,
-} from '../socket/notices.js';
-import { hostName, type SocketFolder } from '../socket/socket-folder.js';
+} from '../socket/notices.ts';
+import { hostName, type SocketFolder } from '../socket/socket-folder.ts';
 
 /**
  * The size limit of an incoming frame. The largest are a response with an 8 MiB value after 1 MiB

@@ -16,23 +16,23 @@
  */
 
 import { dirname } from 'node:path';
-import { isRaftError, RaftError } from '../../base/errors.js';
-import type { Connection } from '../../base/system/system.js';
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { type Clock, sleep } from '../../base/time/clock.js';
-import { lockDirectory } from '../../storage/owner/lock.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
-import { isSecret, readPipeKey, unauthenticatedHost } from '../socket/pipe-key.js';
+import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { Connection } from '../../base/system/system.ts';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import { type Clock, sleep } from '../../base/time/clock.ts';
+import { lockDirectory } from '../../storage/owner/lock.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import { type Hello, storeReplaced, type Welcome } from '../socket/notices.ts';
+import { isSecret, readPipeKey, unauthenticatedHost } from '../socket/pipe-key.ts';
 import {
   handleYieldRequest,
   requestYield,
   type SocketFolder,
   yieldName,
-} from '../socket/socket-folder.js';
-import { signalBusy, sleepWhileBusy } from './busy-signal.js';
-import { HostConnection } from './host-connection.js';
-import type { Hosted, SharedDirectory } from './hosted.js';
+} from '../socket/socket-folder.ts';
+import { signalBusy, sleepWhileBusy } from './busy-signal.ts';
+import { HostConnection } from './host-connection.ts';
+import type { Hosted, SharedDirectory } from './hosted.ts';
 
 export interface SearchPlan {
   readonly directory: SharedDirectory;

@@ -4,14 +4,14 @@
  * simulator implement them, so `src/sharing/` does not depend on either.
  */
 
-import type { MemberTable } from '../../base/memory/member-table.js';
-import type { Refable } from '../../base/runtime/keep-alive.js';
-import type { ClientActor } from '../../client/client-actor.js';
-import type { FailureBoard } from '../../client/routing/failure-board.js';
-import type { NodeId } from '../../raft/index.js';
-import type { Memories } from '../../state-machine/reader.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { SocketFolder } from '../socket/socket-folder.js';
+import type { MemberTable } from '../../base/memory/member-table.ts';
+import type { Refable } from '../../base/runtime/keep-alive.ts';
+import type { ClientActor } from '../../client/client-actor.ts';
+import type { FailureBoard } from '../../client/routing/failure-board.ts';
+import type { NodeId } from '../../raft/index.ts';
+import type { Memories } from '../../state-machine/reader.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { SocketFolder } from '../socket/socket-folder.ts';
 
 /** A cluster that runs in this process. */
 export interface Hosted {

@@ -10,12 +10,12 @@
  * full TTL.
  */
 import { basename, dirname, join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { codeOf, type System } from '../../base/system/system.js';
-import { isPeerOwner } from '../../protocol/frames.js';
-import { lockDirectory } from '../../storage/owner/lock.js';
-import { SocketFolder, yieldName } from '../socket/socket-folder.js';
-import { busyName } from './busy-signal.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { codeOf, type System } from '../../base/system/system.ts';
+import { isPeerOwner } from '../../protocol/frames.ts';
+import { lockDirectory } from '../../storage/owner/lock.ts';
+import { SocketFolder, yieldName } from '../socket/socket-folder.ts';
+import { busyName } from './busy-signal.ts';
 
 /**
  * Removes a socket directory that belongs to another user, since only its owner can use it. This is

@@ -11,11 +11,11 @@
  */
 
 import { dirname } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { KeepAlive } from '../../base/runtime/keep-alive.js';
-import type { Connection } from '../../base/system/system.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { KeepAlive } from '../../base/runtime/keep-alive.ts';
+import type { Connection } from '../../base/system/system.ts';
+import { storageFailure } from '../../storage/storage-error.ts';
+import { newOwner, type SocketFolder } from '../socket/socket-folder.ts';
 
 export interface LivenessSocket {
   /** The name of the socket, which is also the owner name of the peer's leases (`isPeerOwner`). */

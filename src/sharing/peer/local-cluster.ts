@@ -4,12 +4,12 @@
  * buffers in shared memory, and reads the nodes' memory directly. Meanwhile, `Healer` restarts the
  * nodes that fail.
  */
-import type { Clock } from '../../base/time/clock.js';
-import type { StoreReader } from '../../state-machine/reader.js';
-import { Healer } from './healer.js';
-import type { Hosted } from './hosted.js';
-import type { LivenessSocket } from './liveness-socket.js';
-import type { RoamingActor } from './roaming-actor.js';
+import type { Clock } from '../../base/time/clock.ts';
+import type { StoreReader } from '../../state-machine/reader.ts';
+import { Healer } from './healer.ts';
+import type { Hosted } from './hosted.ts';
+import type { LivenessSocket } from './liveness-socket.ts';
+import type { RoamingActor } from './roaming-actor.ts';
 
 export interface LocalParts {
   readonly actor: RoamingActor;

@@ -3,22 +3,22 @@
  * peer's handshake message (`Hello`) and its client limits.
  */
 
-import type { CodecName } from '../../api/codec.js';
-import type { EventHub } from '../../base/runtime/events.js';
-import type { ClientOptions } from '../../client/options.js';
-import type { ClientSetup } from '../../client/setup.js';
-import type { SharedEvent } from '../../status/shared-event.js';
+import type { CodecName } from '../../api/codec.ts';
+import type { EventHub } from '../../base/runtime/events.ts';
+import type { ClientOptions } from '../../client/options.ts';
+import type { ClientSetup } from '../../client/setup.ts';
+import type { SharedEvent } from '../../status/shared-event.ts';
 import {
   type Hello,
   oldestProtocol,
   protocolVersion,
   type Settings,
   type Welcome,
-} from '../socket/notices.js';
-import type { ProcessRun } from '../socket/presence.js';
-import type { GatewayCalls } from './gateway-calls.js';
-import type { SearchPlan } from './host-search.js';
-import type { LivenessSocket } from './liveness-socket.js';
+} from '../socket/notices.ts';
+import type { ProcessRun } from '../socket/presence.ts';
+import type { GatewayCalls } from './gateway-calls.ts';
+import type { SearchPlan } from './host-search.ts';
+import type { LivenessSocket } from './liveness-socket.ts';
 
 /** The parts of a peer that its store may expose. */
 export interface PeerView {

@@ -16,39 +16,39 @@
  * - `LocalCluster` connects the client to the nodes while this peer is the host.
  */
 
-import type { CodecName } from '../../api/codec.js';
-import { stopped } from '../../api/store-errors.js';
-import { isRaftError, packError } from '../../base/errors.js';
-import { EventHub } from '../../base/runtime/events.js';
-import { inMicrotask } from '../../base/runtime/promises.js';
-import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { type Clock, sleep, wallClockMs } from '../../base/time/clock.js';
-import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { lostHostPrefix } from '../../client/failure.js';
+import type { CodecName } from '../../api/codec.ts';
+import { stopped } from '../../api/store-errors.ts';
+import { isRaftError, packError } from '../../base/errors.ts';
+import { EventHub } from '../../base/runtime/events.ts';
+import { inMicrotask } from '../../base/runtime/promises.ts';
+import { ExponentialBackoff } from '../../base/time/backoff.ts';
+import { type Clock, sleep, wallClockMs } from '../../base/time/clock.ts';
+import type { EmbeddedClient } from '../../client/embedded-client.ts';
+import { lostHostPrefix } from '../../client/failure.ts';
 import {
   allocateFailures,
   FailureBoard,
   type NodeFailure,
-} from '../../client/routing/failure-board.js';
-import { slotsMax } from '../../state-machine/memory/published.js';
-import { StoreReader } from '../../state-machine/reader.js';
-import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.js';
-import { formatOfHost, type GatewayNotice, type Hello, type Welcome } from '../socket/notices.js';
-import { amendHosts, type HostRun } from '../socket/presence.js';
-import { GatewayCalls } from './gateway-calls.js';
-import type { HostConnection } from './host-connection.js';
-import { type Found, HostSearch } from './host-search.js';
-import { reclaimFolder } from './leftovers.js';
-import { type LivenessSocket, openLivenessSocket } from './liveness-socket.js';
-import { LocalCluster } from './local-cluster.js';
+} from '../../client/routing/failure-board.ts';
+import { slotsMax } from '../../state-machine/memory/published.ts';
+import { StoreReader } from '../../state-machine/reader.ts';
+import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.ts';
+import { formatOfHost, type GatewayNotice, type Hello, type Welcome } from '../socket/notices.ts';
+import { amendHosts, type HostRun } from '../socket/presence.ts';
+import { GatewayCalls } from './gateway-calls.ts';
+import type { HostConnection } from './host-connection.ts';
+import { type Found, HostSearch } from './host-search.ts';
+import { reclaimFolder } from './leftovers.ts';
+import { type LivenessSocket, openLivenessSocket } from './liveness-socket.ts';
+import { LocalCluster } from './local-cluster.ts';
 import {
   helloOf,
   limitsOf,
   type PeerOptions,
   type PeerPlan,
   type PeerView,
-} from './peer-options.js';
-import { RoamingActor } from './roaming-actor.js';
+} from './peer-options.ts';
+import { RoamingActor } from './roaming-actor.ts';
 
 /**
  * The minimum time that a host gets to complete the handshake, however short the call timeout is.

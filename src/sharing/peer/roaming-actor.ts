@@ -12,22 +12,22 @@
  * the list that the host's socket server, the gateway, last sent, or of the real table if the
  * cluster is in this process.
  */
-import type { Lane, Refusal } from '../../actor/mailbox/link.js';
-import type { Frame } from '../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../actor/space.js';
+import type { Lane, Refusal } from '../../actor/mailbox/link.ts';
+import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../actor/space.ts';
 import {
   createMemberTable,
   type Member,
   type Membership,
   type MemberTable,
   publishMembership,
-} from '../../base/memory/member-table.js';
-import { type ClientBounds, clientBounds } from '../../client/bounds.js';
-import type { ClientActor, ClientLink } from '../../client/client-actor.js';
-import { clientFrame } from '../../protocol/frames.js';
-import type { FrameReader } from '../socket/frames.js';
-import type { GatewayNotice, NodesNotice } from '../socket/notices.js';
-import type { HostConnection } from './host-connection.js';
+} from '../../base/memory/member-table.ts';
+import { type ClientBounds, clientBounds } from '../../client/bounds.ts';
+import type { ClientActor, ClientLink } from '../../client/client-actor.ts';
+import { clientFrame } from '../../protocol/frames.ts';
+import type { FrameReader } from '../socket/frames.ts';
+import type { GatewayNotice, NodesNotice } from '../socket/notices.ts';
+import type { HostConnection } from './host-connection.ts';
 
 /**
  * The amount added to `#epoch` at each change of connection, so that incarnation numbers always

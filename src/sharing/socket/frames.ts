@@ -14,9 +14,9 @@
  * one version can reject another cleanly.
  */
 
-import { RaftError } from '../../base/errors.js';
-import type { Connection } from '../../base/system/system.js';
-import type { ByteRange } from '../../protocol/bytes.js';
+import { RaftError } from '../../base/errors.ts';
+import type { Connection } from '../../base/system/system.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
 
 export const headerBytes = 16;
 

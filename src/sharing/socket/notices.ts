@@ -14,16 +14,16 @@
  *       ── bye ────────────────────>
  */
 
-import type { CodecName } from '../../api/codec.js';
-import { type ErrorRecord, isRaftError, RaftError } from '../../base/errors.js';
-import type { MemberRow } from '../../base/memory/member-table.js';
-import { optionError } from '../../base/options/options.js';
-import type { NodeFailure } from '../../client/routing/failure-board.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import type { Configuration } from '../../raft/index.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { FrameHead, FrameWriter } from './frames.js';
-import type { HostRun, ProcessRun } from './presence.js';
+import type { CodecName } from '../../api/codec.ts';
+import { type ErrorRecord, isRaftError, RaftError } from '../../base/errors.ts';
+import type { MemberRow } from '../../base/memory/member-table.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { NodeFailure } from '../../client/routing/failure-board.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import type { Configuration } from '../../raft/index.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { FrameHead, FrameWriter } from './frames.ts';
+import type { HostRun, ProcessRun } from './presence.ts';
 
 /**
  * The newest protocol version. Increase it for any change to a notice, frame, command or response

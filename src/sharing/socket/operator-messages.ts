@@ -10,23 +10,23 @@
  * The supervisor manages the nodes from the application's thread. Only the calls that go to the
  * supervisor need that thread, so the others work even while it is blocked.
  */
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
-import type { Selector } from '../../network/selector.js';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { FaultEffect, SeenMessage } from '../../status/network-status.js';
+import type { PartitionShape } from '../../network/partition.ts';
+import type { LinkOptions } from '../../network/rule.ts';
+import type { Selector } from '../../network/selector.ts';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import type { ClusterEvent } from '../../status/event.ts';
+import type { FaultEffect, SeenMessage } from '../../status/network-status.ts';
 import type {
   ClusterMetrics,
   LogTail,
   NodeStatus,
   ReportQuery,
   Reports,
-} from '../../status/status.js';
-import type { MachineNames } from '../../storage/descriptions.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { SnapshotName } from '../../storage/storage.js';
-import type { Presence } from './presence.js';
+} from '../../status/status.ts';
+import type { MachineNames } from '../../storage/descriptions.ts';
+import type { DiskFaults } from '../../storage/file-system/faulty.ts';
+import type { SnapshotName } from '../../storage/storage.ts';
+import type { Presence } from './presence.ts';
 
 /**
  * The calls available on the socket. Anything that a connection has started is cancelled or undone

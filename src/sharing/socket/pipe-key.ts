@@ -13,9 +13,9 @@
  * only the secret of a gateway that has already exited.
  */
 import { dirname, join } from 'node:path';
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { nodeCrypto } from '../../base/runtime/builtins.js';
-import { hostName, type SocketFolder } from './socket-folder.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.ts';
+import { nodeCrypto } from '../../base/runtime/builtins.ts';
+import { hostName, type SocketFolder } from './socket-folder.ts';
 
 /**
  * The name of the key file. Because of its prefix, `removeWithDrafts` removes it along with the

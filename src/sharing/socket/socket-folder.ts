@@ -18,17 +18,17 @@
  * path, and is represented by an empty file. `pipe-key.ts` controls access to the gateway's pipe.
  */
 import { dirname, join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { nodeSystem } from '../../base/system/node-system.js';
-import { listenPersistently } from '../../base/system/persistent-listener.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { nodeSystem } from '../../base/system/node-system.ts';
+import { listenPersistently } from '../../base/system/persistent-listener.ts';
 import {
   type Connection,
   codeOf,
   type ListenOptions,
   type OnReadOptions,
   type System,
-} from '../../base/system/system.js';
-import { isPeerOwner } from '../../protocol/frames.js';
+} from '../../base/system/system.ts';
+import { isPeerOwner } from '../../protocol/frames.ts';
 
 export type SocketPlaces = readonly [string, ...string[]];
 

@@ -9,18 +9,18 @@
  * (`revision-skip.ts`). `op.calendar` reports that the wall clock has jumped.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { op } from '../../protocol/command.js';
-import { isPeerOwner } from '../../protocol/frames.js';
-import { outcome } from '../../protocol/outcome.js';
-import type { ResponseWriter } from '../../protocol/response.js';
-import { noQuota } from '../capacity.js';
-import { expire, nextExpiryMs } from '../expiry.js';
-import { publishShift } from '../memory/published.js';
-import { settingsIn } from '../settings.js';
-import type { State } from '../state.js';
-import type { Work } from '../work.js';
-import { beginRevisions } from './revision-skip.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { op } from '../../protocol/command.ts';
+import { isPeerOwner } from '../../protocol/frames.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import type { ResponseWriter } from '../../protocol/response.ts';
+import { noQuota } from '../capacity.ts';
+import { expire, nextExpiryMs } from '../expiry.ts';
+import { publishShift } from '../memory/published.ts';
+import { settingsIn } from '../settings.ts';
+import type { State } from '../state.ts';
+import type { Work } from '../work.ts';
+import { beginRevisions } from './revision-skip.ts';
 
 /**
  * Applies an `op.clock` or `op.calendar` command, as work that may pause. The key of `op.clock` is

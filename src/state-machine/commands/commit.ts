@@ -15,28 +15,28 @@
  * take over, because generators are slower.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { numberAt } from '../../protocol/number.js';
-import { onceFlags } from '../../protocol/once-record.js';
-import { type Outcome, outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import { type Contents, stateBytesMax } from '../contents.js';
-import type { Address } from '../memory/memory.js';
-import { pushFailure } from '../queries/failure-response.js';
-import type { State } from '../state.js';
-import type { Work } from '../work.js';
-import { changeKey, createsKey, deleteSpan, isSpanUnchanged, problemWith } from './key-commands.js';
-import { addedKeyBytes, type MoveSelection, moveKeys, selectKeysToMove } from './move-command.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { numberAt } from '../../protocol/number.ts';
+import { onceFlags } from '../../protocol/once-record.ts';
+import { type Outcome, outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import { type Contents, stateBytesMax } from '../contents.ts';
+import type { Address } from '../memory/memory.ts';
+import { pushFailure } from '../queries/failure-response.ts';
+import type { State } from '../state.ts';
+import type { Work } from '../work.ts';
+import { changeKey, createsKey, deleteSpan, isSpanUnchanged, problemWith } from './key-commands.ts';
+import { addedKeyBytes, type MoveSelection, moveKeys, selectKeysToMove } from './move-command.ts';
 import {
   isUsed,
   recordOfFailure,
   recordOfSuccess,
   storeRecord,
   wantsDetail,
-} from './once-command.js';
-import { exceedsQuota, leaseBytes, rejectAsFull } from './quota.js';
-import { addGrowth, admitCommit } from './reserve.js';
+} from './once-command.ts';
+import { exceedsQuota, leaseBytes, rejectAsFull } from './quota.ts';
+import { addGrowth, admitCommit } from './reserve.ts';
 
 /** The state of one commit, carried across passes and pauses. */
 interface CommitProgress {

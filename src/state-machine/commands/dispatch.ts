@@ -7,26 +7,26 @@
  * first, and take that back if nothing changed.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { op } from '../../protocol/command.js';
-import { outcome } from '../../protocol/outcome.js';
-import type { ResponseWriter } from '../../protocol/response.js';
-import { pushFailure } from '../queries/failure-response.js';
-import { adoptImport, stagePart } from '../replay/import-commands.js';
-import type { State } from '../state.js';
-import type { Work } from '../work.js';
-import { setClock } from './clock-commands.js';
-import { applyCommit } from './commit.js';
-import { changeKey, deleteSpan, isKeyCommand, problemWith } from './key-commands.js';
-import { applyLeaseCommand, isLeaseCommand } from './lease-commands.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { op } from '../../protocol/command.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import type { ResponseWriter } from '../../protocol/response.ts';
+import { pushFailure } from '../queries/failure-response.ts';
+import { adoptImport, stagePart } from '../replay/import-commands.ts';
+import type { State } from '../state.ts';
+import type { Work } from '../work.ts';
+import { setClock } from './clock-commands.ts';
+import { applyCommit } from './commit.ts';
+import { changeKey, deleteSpan, isKeyCommand, problemWith } from './key-commands.ts';
+import { applyLeaseCommand, isLeaseCommand } from './lease-commands.ts';
 import {
   applyIdempotentCommand,
   applyMachineCommand,
   isIdempotentCommand,
-} from './machine-command.js';
-import { exceedsQuota, rejectAsFull } from './quota.js';
-import { register } from './register-command.js';
-import { skipRevisions } from './revision-skip.js';
+} from './machine-command.ts';
+import { exceedsQuota, rejectAsFull } from './quota.ts';
+import { register } from './register-command.ts';
+import { skipRevisions } from './revision-skip.ts';
 
 /**
  * Executes the command at the reader's position, and appends its outcome to the response. For a

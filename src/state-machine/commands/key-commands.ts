@@ -11,21 +11,21 @@
  * a special lease id that encodes the expiry time (`protocol/entry.ts`).
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
-import { anyRevision, commandFlag, existingRevision, op } from '../../protocol/command.js';
-import { format8Rules } from '../../protocol/encoding/rules.js';
-import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
-import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
-import { isExpected } from '../../protocol/expected-value.js';
-import { exactSumAt, exactSumRules, numberAt, writeNumberLike } from '../../protocol/number.js';
-import { type Outcome, outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes } from '../../protocol/response.js';
-import { type Contents, stateBytesMax } from '../contents.js';
-import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
-import { isLockRequest } from '../leases/lease-row.js';
-import type { StoreTime } from '../store-time.js';
-import type { Budget, Work } from '../work.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.ts';
+import { anyRevision, commandFlag, existingRevision, op } from '../../protocol/command.ts';
+import { format8Rules } from '../../protocol/encoding/rules.ts';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.ts';
+import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.ts';
+import { isExpected } from '../../protocol/expected-value.ts';
+import { exactSumAt, exactSumRules, numberAt, writeNumberLike } from '../../protocol/number.ts';
+import { type Outcome, outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes } from '../../protocol/response.ts';
+import { type Contents, stateBytesMax } from '../contents.ts';
+import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.ts';
+import { isLockRequest } from '../leases/lease-row.ts';
+import type { StoreTime } from '../store-time.ts';
+import type { Budget, Work } from '../work.ts';
 
 const keyOps: ReadonlySet<number> = new Set([
   op.set,

@@ -9,19 +9,19 @@
  * even if it never received the response, and a duplicate command does not open a second lease.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { op } from '../../protocol/command.js';
-import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.js';
-import { outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import { readUtf8 } from '../../protocol/text.js';
-import { endLease } from '../expiry.js';
-import type { LeaseRow, LockRequestRow } from '../leases/lease-row.js';
-import type { LeaseTable } from '../leases/lease-table.js';
-import type { State } from '../state.js';
-import type { Work } from '../work.js';
-import { rejectAsFull } from './quota.js';
-import { admitLease } from './reserve.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { op } from '../../protocol/command.ts';
+import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import { readUtf8 } from '../../protocol/text.ts';
+import { endLease } from '../expiry.ts';
+import type { LeaseRow, LockRequestRow } from '../leases/lease-row.ts';
+import type { LeaseTable } from '../leases/lease-table.ts';
+import type { State } from '../state.ts';
+import type { Work } from '../work.ts';
+import { rejectAsFull } from './quota.ts';
+import { admitLease } from './reserve.ts';
 
 /**
  * The cost of handling one lease in steps of the work budget, which limits how long the node works

@@ -4,10 +4,10 @@
  * entry, so that every replay gives the same results. If this node's code does not match those
  * settings, the lookup throws.
  */
-import { RaftError } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
-import type { MachineHost } from '../machine-host.js';
-import type { State } from '../state.js';
+import { RaftError } from '../../base/errors.ts';
+import { describe } from '../../base/options/options.ts';
+import type { MachineHost } from '../machine-host.ts';
+import type { State } from '../state.ts';
 
 /** This node's state machine, with the name and version under which an entry was logged. */
 export interface LoggedMachine {

@@ -17,19 +17,19 @@
  * (`replica/store-limit.ts`).
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { bufferOf } from '../../protocol/bytes.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { submitRules } from '../../protocol/custom-machine.js';
-import { outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import { revisionOf } from '../keys/version.js';
-import { type CommandResult, commandResult } from '../machine-results.js';
-import { firstUseInRecord, firstUseInSession } from '../replay/once-sessions.js';
-import type { State } from '../state.js';
-import { loggedMachine } from './logged-machine.js';
-import { recordOfSuccess, storedIn, storeRecord } from './once-command.js';
-import { exceedsQuota, rejectAsFull } from './quota.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { bufferOf } from '../../protocol/bytes.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { submitRules } from '../../protocol/custom-machine.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import { revisionOf } from '../keys/version.ts';
+import { type CommandResult, commandResult } from '../machine-results.ts';
+import { firstUseInRecord, firstUseInSession } from '../replay/once-sessions.ts';
+import type { State } from '../state.ts';
+import { loggedMachine } from './logged-machine.ts';
+import { recordOfSuccess, storedIn, storeRecord } from './once-command.ts';
+import { exceedsQuota, rejectAsFull } from './quota.ts';
 
 /**
  * The cost of a thrown error in steps of the work budget, which limits how long the node works

@@ -8,26 +8,26 @@
  * entries.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { bufferOf, viewOf } from '../../protocol/bytes.js';
-import { entryBytes } from '../../protocol/entry.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { bufferOf, viewOf } from '../../protocol/bytes.ts';
+import { entryBytes } from '../../protocol/entry.ts';
 import {
   afterPrefix,
   isMovable,
   moveBytesMax,
   moveKeysMax,
   overlap,
-} from '../../protocol/prefix.js';
-import { visiblePartsOf } from '../../protocol/reserved-keys.js';
-import { PieceBuffer } from '../../protocol/snapshot-format.js';
-import type { Contents } from '../contents.js';
-import type { KeyCursor } from '../keys/key-index.js';
-import type { ByteSource } from '../keys/key-table.js';
-import type { Records } from '../keys/records.js';
-import { valueBytesOf, valueStartOf } from '../keys/version.js';
-import type { Address } from '../memory/memory.js';
-import { addEntry } from '../queries/range-read.js';
-import type { Budget, Work } from '../work.js';
+} from '../../protocol/prefix.ts';
+import { visiblePartsOf } from '../../protocol/reserved-keys.ts';
+import { PieceBuffer } from '../../protocol/snapshot-format.ts';
+import type { Contents } from '../contents.ts';
+import type { KeyCursor } from '../keys/key-index.ts';
+import type { ByteSource } from '../keys/key-table.ts';
+import type { Records } from '../keys/records.ts';
+import { valueBytesOf, valueStartOf } from '../keys/version.ts';
+import type { Address } from '../memory/memory.ts';
+import { addEntry } from '../queries/range-read.ts';
+import type { Budget, Work } from '../work.ts';
 
 /** The keys selected for a move: the first ones under the source prefix. */
 export interface MoveSelection {

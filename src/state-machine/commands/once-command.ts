@@ -10,13 +10,13 @@
  * decoded therefore count as a record, and a record that cannot be completed is stored as the
  * client sent it.
  */
-import { tryOrUndefined } from '../../base/errors.js';
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
-import { type Codec, codecs } from '../../protocol/codecs.js';
-import { rulesOfFormat } from '../../protocol/encoding/rules.js';
-import { leaseName } from '../../protocol/entry.js';
-import { keyText } from '../../protocol/key-text.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.ts';
+import { type Codec, codecs } from '../../protocol/codecs.ts';
+import { rulesOfFormat } from '../../protocol/encoding/rules.ts';
+import { leaseName } from '../../protocol/entry.ts';
+import { keyText } from '../../protocol/key-text.ts';
 import {
   codecNames,
   leavesKeyFree,
@@ -25,20 +25,20 @@ import {
   recordIn,
   spliceResult,
   storedRecord,
-} from '../../protocol/once-record.js';
-import type { Contents } from '../contents.js';
-import type { ByteSource } from '../keys/key-table.js';
-import type { Records } from '../keys/records.js';
+} from '../../protocol/once-record.ts';
+import type { Contents } from '../contents.ts';
+import type { ByteSource } from '../keys/key-table.ts';
+import type { Records } from '../keys/records.ts';
 import {
   createRevisionOf,
   revisionOf,
   valueBytesOf,
   valueStartOf,
   versionOf,
-} from '../keys/version.js';
-import type { Address } from '../memory/memory.js';
-import type { StoreTime } from '../store-time.js';
-import { leaseFor } from './key-commands.js';
+} from '../keys/version.ts';
+import type { Address } from '../memory/memory.ts';
+import type { StoreTime } from '../store-time.ts';
+import { leaseFor } from './key-commands.ts';
 
 /** A scratch buffer for joining a key and its record. Longer pairs get their own buffer. */
 const scratch = sourceOf(2 ** 11);

@@ -3,10 +3,10 @@
  * or lease. It skips the checks and the dispatch that only other commands need.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import type { Contents } from '../contents.js';
-import { leaseBytes } from './quota.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import type { Contents } from '../contents.ts';
+import { leaseBytes } from './quota.ts';
 
 /**
  * Applies a `set` without arguments, provided that the store is not near a limit, which is the only

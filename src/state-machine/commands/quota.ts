@@ -8,14 +8,14 @@
  * leader begins.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { isOnceShare } from '../../protocol/once-keys.js';
-import { outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import type { Contents } from '../contents.js';
-import { valueBytesOf, versionHeadBytes } from '../keys/version.js';
-import type { State } from '../state.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { isOnceShare } from '../../protocol/once-keys.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import type { Contents } from '../contents.ts';
+import { valueBytesOf, versionHeadBytes } from '../keys/version.ts';
+import type { State } from '../state.ts';
 
 /**
  * The longest custom state machine command that a full store still accepts. The store cannot tell

@@ -8,13 +8,13 @@
  * open.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag } from '../../protocol/command.js';
-import { outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import { readUtf8 } from '../../protocol/text.js';
-import { ownerRules } from '../sessions/response-limits.js';
-import type { State } from '../state.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag } from '../../protocol/command.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import { readUtf8 } from '../../protocol/text.ts';
+import { ownerRules } from '../sessions/response-limits.ts';
+import type { State } from '../state.ts';
 
 /** Applies `op.register`. The response holds the client id and its highest serial number so far. */
 export function register(

@@ -14,18 +14,18 @@
  * while the store is full.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { op } from '../../protocol/command.js';
-import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.js';
-import { reserveOf } from '../capacity.js';
-import { type Contents, stateBytesMax } from '../contents.js';
-import type { Records } from '../keys/records.js';
-import { valueBytesOf, versionBytes, versionHeadBytes } from '../keys/version.js';
-import type { Address } from '../memory/memory.js';
-import type { State } from '../state.js';
-import { incrementedBytes, isSingleKeySpan } from './key-commands.js';
-import { addedKeyBytes, type MoveSelection, targetOf } from './move-command.js';
-import { leaseBytes } from './quota.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { op } from '../../protocol/command.ts';
+import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.ts';
+import { reserveOf } from '../capacity.ts';
+import { type Contents, stateBytesMax } from '../contents.ts';
+import type { Records } from '../keys/records.ts';
+import { valueBytesOf, versionBytes, versionHeadBytes } from '../keys/version.ts';
+import type { Address } from '../memory/memory.ts';
+import type { State } from '../state.ts';
+import { incrementedBytes, isSingleKeySpan } from './key-commands.ts';
+import { addedKeyBytes, type MoveSelection, targetOf } from './move-command.ts';
+import { leaseBytes } from './quota.ts';
 
 /** The net growth that a commit causes: what it adds, less what it removes. */
 export interface Growth {

@@ -14,10 +14,10 @@
  * of the first. The gap instead ends at a number derived from the wall clock, which grows faster
  * than any cluster can write.
  */
-import { BatchWriter } from '../../protocol/batch-writer.js';
-import { batchHeaderBytes, op } from '../../protocol/command.js';
-import type { Entry } from '../../raft/index.js';
-import { firstRevision, type Records } from '../keys/records.js';
+import { BatchWriter } from '../../protocol/batch-writer.ts';
+import { batchHeaderBytes, op } from '../../protocol/command.ts';
+import type { Entry } from '../../raft/index.ts';
+import { firstRevision, type Records } from '../keys/records.ts';
 
 const epochMs = Date.UTC(2025, 0, 1);
 const revisionsPerMs = 4_000;

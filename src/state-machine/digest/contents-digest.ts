@@ -5,13 +5,13 @@
  * each replica keeps.
  */
 
-import { PieceBuffer } from '../../protocol/snapshot-format.js';
-import type { Contents } from '../contents.js';
-import { isCommandRecordKey, isRecordKey } from '../keys/once-usage.js';
-import type { Machines } from '../machine-host.js';
-import { addEntry } from '../queries/range-read.js';
-import type { Work } from '../work.js';
-import { Digest } from './digest.js';
+import { PieceBuffer } from '../../protocol/snapshot-format.ts';
+import type { Contents } from '../contents.ts';
+import { isCommandRecordKey, isRecordKey } from '../keys/once-usage.ts';
+import type { Machines } from '../machine-host.ts';
+import { addEntry } from '../queries/range-read.ts';
+import type { Work } from '../work.ts';
+import { Digest } from './digest.ts';
 
 /**
  * The bytes that each scanned key counts toward a piece in addition to its entry, even if deleted.

@@ -5,7 +5,7 @@
  * The hash is not cryptographic, and offers no protection against an adversary. Snapshots store
  * some of its values (`evicted-names.ts`), so the function must never change.
  */
-import { viewOf } from '../../protocol/bytes.js';
+import { viewOf } from '../../protocol/bytes.ts';
 
 const seeds = [0x811c9dc5, 0x9e3779b9] as const;
 

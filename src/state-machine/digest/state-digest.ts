@@ -5,12 +5,12 @@
  * The computation is pausable, so that a large store does not block the node. It reflects the state
  * at its first step, even though entries are applied during the pauses.
  */
-import { pieceBytes as usualBytes } from '../../protocol/snapshot-format.js';
-import type { SessionTable } from '../sessions/session-table.js';
-import type { State } from '../state.js';
-import type { Work } from '../work.js';
-import { digestContents } from './contents-digest.js';
-import { Digest } from './digest.js';
+import { pieceBytes as usualBytes } from '../../protocol/snapshot-format.ts';
+import type { SessionTable } from '../sessions/session-table.ts';
+import type { State } from '../state.ts';
+import type { Work } from '../work.ts';
+import { digestContents } from './contents-digest.ts';
+import { Digest } from './digest.ts';
 
 /** The bytes of session data to hash between two pauses. */
 const turnBytes = 2 ** 17;

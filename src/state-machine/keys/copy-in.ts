@@ -3,12 +3,12 @@
  * memory. `key-table.ts` shows the layout of a key, and `version.ts` that of a version, which holds
  * a value. These functions only write bytes: `Records` links the result into the store.
  */
-import type { Address, MemoryView } from '../memory/memory.js';
-import type { Slab } from '../memory/slab.js';
-import { copyIn, unitCopyBytesMax } from '../memory/unit-copy.js';
-import type { ByteSource } from './key-table.js';
-import { keyHeadBytes, keyWord } from './key-view.js';
-import { valueAt, valueStartOf } from './version.js';
+import type { Address, MemoryView } from '../memory/memory.ts';
+import type { Slab } from '../memory/slab.ts';
+import { copyIn, unitCopyBytesMax } from '../memory/unit-copy.ts';
+import type { ByteSource } from './key-table.ts';
+import { keyHeadBytes, keyWord } from './key-view.ts';
+import { valueAt, valueStartOf } from './version.ts';
 
 /** Copies a key into the store's memory, without a version. */
 export function writeKey(

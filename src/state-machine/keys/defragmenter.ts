@@ -14,13 +14,13 @@
  * detects the move the same way as a moved key: the sequence number of that part of the hash table
  * changes.
  */
-import { advanceSequence, fence } from '../../base/memory/fences.js';
-import type { Address, Pages } from '../memory/memory.js';
-import { publishVersion } from '../memory/published.js';
-import type { Slab } from '../memory/slab.js';
-import type { History } from './history.js';
-import { parts, wordsOfPart } from './key-table.js';
-import { leaseOf, revisionOf, valueBytesOf, versionBytes } from './version.js';
+import { advanceSequence, fence } from '../../base/memory/fences.ts';
+import type { Address, Pages } from '../memory/memory.ts';
+import { publishVersion } from '../memory/published.ts';
+import type { Slab } from '../memory/slab.ts';
+import type { History } from './history.ts';
+import { parts, wordsOfPart } from './key-table.ts';
+import { leaseOf, revisionOf, valueBytesOf, versionBytes } from './version.ts';
 
 /** The parts of `Records` that the defragmenter needs. */
 interface Keys {

@@ -4,11 +4,11 @@
  * _entry_ (`protocol/entry.ts`). Their headers differ only in the first word, so the fields are
  * copied without decoding.
  */
-import { entryBytes } from '../../protocol/entry.js';
-import type { PieceBuffer } from '../../protocol/snapshot-format.js';
-import type { Address, MemoryView } from '../memory/memory.js';
-import { copyOut, unitCopyBytesMax } from '../memory/unit-copy.js';
-import { valueAt, valueBytesOf, versionHeadBytes } from './version.js';
+import { entryBytes } from '../../protocol/entry.ts';
+import type { PieceBuffer } from '../../protocol/snapshot-format.ts';
+import type { Address, MemoryView } from '../memory/memory.ts';
+import { copyOut, unitCopyBytesMax } from '../memory/unit-copy.ts';
+import { valueAt, valueBytesOf, versionHeadBytes } from './version.ts';
 
 /**
  * Appends an entry to a buffer. Returns false, without writing, for a deletion, a long value or a

@@ -15,7 +15,7 @@
  * reader, up to `historyBytesMax`), a `pin` (a snapshot or digest, without limit), and `unread`
  * (watches that have not seen it yet).
  */
-import type { Address } from '../memory/memory.js';
+import type { Address } from '../memory/memory.ts';
 
 export interface HistoryLimits {
   /** The bytes of recent changes that are always kept. */

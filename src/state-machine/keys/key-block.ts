@@ -11,7 +11,7 @@
  *     user:17 0498ab    heads:  0412, 0498, 2
  *     user:17 2
  */
-import type { Address } from '../memory/memory.js';
+import type { Address } from '../memory/memory.ts';
 
 /**
  * Defines an order of keys. `sharedBytes` and `headOf` treat a key as padded with endless zeros.

@@ -5,17 +5,17 @@
  * `KeyIndex` is the base class of `Records`, which adds the keys' versions. A deleted key stays in
  * both indexes until its last version is discarded.
  */
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { copyBytes } from '../../protocol/bytes.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { onceEnd, onceStart } from '../../protocol/once-keys.js';
-import type { Address, Pages } from '../memory/memory.js';
-import { Slab } from '../memory/slab.js';
-import { allocateKey, writeKey } from './copy-in.js';
-import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
-import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
-import { KeyView, keyWord } from './key-view.js';
-import { deleted, valueBytesOf, versionWord } from './version.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { copyBytes } from '../../protocol/bytes.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { onceEnd, onceStart } from '../../protocol/once-keys.ts';
+import type { Address, Pages } from '../memory/memory.ts';
+import { Slab } from '../memory/slab.ts';
+import { allocateKey, writeKey } from './copy-in.ts';
+import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.ts';
+import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.ts';
+import { KeyView, keyWord } from './key-view.ts';
+import { deleted, valueBytesOf, versionWord } from './version.ts';
 
 /**
  * The keys between two positions of the sorted index. The range shrinks as keys are taken from it.

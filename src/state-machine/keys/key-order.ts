@@ -7,8 +7,8 @@
  * is the usual lexicographic one. Readers in other threads use only the hash table, so this index
  * lives on the node's heap and not in shared memory.
  */
-import type { Address, MemoryView } from '../memory/memory.js';
-import { KeyBlock, type Ordering } from './key-block.js';
+import type { Address, MemoryView } from '../memory/memory.ts';
+import { KeyBlock, type Ordering } from './key-block.ts';
 
 /** A position between two keys. It is valid until a key is added or removed. */
 export interface KeyPosition {

@@ -17,10 +17,10 @@
  * writes. A node that runs in memory has no other copy of its keys
  * (`snapshot/partial-snapshot.ts`).
  */
-import { advanceSequence } from '../../base/memory/fences.js';
-import type { Address, MemoryView, Pages } from '../memory/memory.js';
-import { publishResize, resizedFrom } from '../memory/published.js';
-import type { Slab } from '../memory/slab.js';
+import { advanceSequence } from '../../base/memory/fences.ts';
+import type { Address, MemoryView, Pages } from '../memory/memory.ts';
+import { publishResize, resizedFrom } from '../memory/published.ts';
+import type { Slab } from '../memory/slab.ts';
 
 /** A caller's buffer that contains a key. */
 export interface ByteSource {

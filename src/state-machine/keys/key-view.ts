@@ -5,8 +5,8 @@
  * `KeyView` is the base class of `KeyIndex`. Because it never writes, it also works on its own on
  * any store memory, such as one left behind by a node that has exited.
  */
-import type { Address, MemoryView } from '../memory/memory.js';
-import { deleted, previousVersionOf, revisionOf, valueBytesOf } from './version.js';
+import type { Address, MemoryView } from '../memory/memory.ts';
+import { deleted, previousVersionOf, revisionOf, valueBytesOf } from './version.ts';
 
 /** The size of the header that precedes a key's bytes. `key-table.ts` shows its layout. */
 export const keyHeadBytes = 12;

@@ -6,9 +6,9 @@
  * Every record has a TTL, and only keys with a TTL or a lease are inspected. A plain `set`
  * therefore pays nothing, and restoring a snapshot gives the same figures as replaying the log.
  */
-import { machineSuffixBytes, onceStart } from '../../protocol/once-keys.js';
-import type { Address, MemoryView } from '../memory/memory.js';
-import { keyHeadBytes } from './key-view.js';
+import { machineSuffixBytes, onceStart } from '../../protocol/once-keys.ts';
+import type { Address, MemoryView } from '../memory/memory.ts';
+import { keyHeadBytes } from './key-view.ts';
 
 export class OnceUsage {
   count = 0;

@@ -17,23 +17,23 @@
  * Other threads see a change only after `publish`. The base class, `KeyIndex`, finds the keys.
  */
 
-import { type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
-import { LeasedKeys } from '../leases/leased-keys.js';
-import type { Address, Pages } from '../memory/memory.js';
+import { type EntryReader, firstDeadlineId } from '../../protocol/entry.ts';
+import { LeasedKeys } from '../leases/leased-keys.ts';
+import type { Address, Pages } from '../memory/memory.ts';
 import {
   publishOldest,
   publishRevision,
   publishTable,
   publishVersion,
   publishVersions,
-} from '../memory/published.js';
-import { copyValue } from './copy-in.js';
-import { Defragmenter } from './defragmenter.js';
-import { type ChangeNumber, column, History, type RowVisitor, rowWords } from './history.js';
-import { KeyIndex, type KeyLimits } from './key-index.js';
-import type { ByteSource } from './key-table.js';
-import { keyWord } from './key-view.js';
-import { isCommandRecordKey, isRecordKey, OnceUsage } from './once-usage.js';
+} from '../memory/published.ts';
+import { copyValue } from './copy-in.ts';
+import { Defragmenter } from './defragmenter.ts';
+import { type ChangeNumber, column, History, type RowVisitor, rowWords } from './history.ts';
+import { KeyIndex, type KeyLimits } from './key-index.ts';
+import type { ByteSource } from './key-table.ts';
+import { keyWord } from './key-view.ts';
+import { isCommandRecordKey, isRecordKey, OnceUsage } from './once-usage.ts';
 import {
   createRevisionOf,
   deadlineAt,
@@ -45,7 +45,7 @@ import {
   versionFloat,
   versionHeadBytes,
   versionWord,
-} from './version.js';
+} from './version.ts';
 
 /** The revision of an empty store. The first write creates the next one. */
 export const firstRevision = 1;

@@ -12,8 +12,8 @@
  * A version is immutable. Setting a key creates a new version, to which the key then points. A
  * version that is older than the history may be moved to another address (`defragmenter.ts`).
  */
-import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.js';
-import type { Address, MemoryView } from '../memory/memory.js';
+import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.ts';
+import type { Address, MemoryView } from '../memory/memory.ts';
 
 /** The size of the header that precedes the value. */
 export const versionHeadBytes = 32;

@@ -11,13 +11,13 @@
  * chose itself (`ticket`).
  */
 
-import { type Due, DueHeap } from '../../base/time/due-heap.js';
-import { firstDeadlineId } from '../../protocol/entry.js';
-import { isPeerOwner } from '../../protocol/frames.js';
-import { type LocalLeaseState, localLeaseState } from '../../protocol/lease-update.js';
-import type { Budget, Work } from '../work.js';
-import { isLockRequest, type LeaseRow, type LockRequestRow } from './lease-row.js';
-import { LockTable } from './lock-table.js';
+import { type Due, DueHeap } from '../../base/time/due-heap.ts';
+import { firstDeadlineId } from '../../protocol/entry.ts';
+import { isPeerOwner } from '../../protocol/frames.ts';
+import { type LocalLeaseState, localLeaseState } from '../../protocol/lease-update.ts';
+import type { Budget, Work } from '../work.ts';
+import { isLockRequest, type LeaseRow, type LockRequestRow } from './lease-row.ts';
+import { LockTable } from './lock-table.ts';
 
 const leaseIdMax = firstDeadlineId - 1;
 

@@ -6,11 +6,11 @@
  * _deadline_ (`protocol/entry.ts`). Among the keys with a TTL, those that expire first therefore
  * sort first. A key takes 8 to 32 bytes in this index.
  */
-import { deadlineOf, firstDeadlineId, isDueLease } from '../../protocol/entry.js';
-import type { Ordering } from '../keys/key-block.js';
-import { compareKeys, KeyOrder } from '../keys/key-order.js';
-import { leaseOf } from '../keys/version.js';
-import type { Address, MemoryView } from '../memory/memory.js';
+import { deadlineOf, firstDeadlineId, isDueLease } from '../../protocol/entry.ts';
+import type { Ordering } from '../keys/key-block.ts';
+import { compareKeys, KeyOrder } from '../keys/key-order.ts';
+import { leaseOf } from '../keys/version.ts';
+import type { Address, MemoryView } from '../memory/memory.ts';
 
 export class LeasedKeys {
   size = 0;

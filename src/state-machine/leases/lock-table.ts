@@ -5,8 +5,8 @@
  * A request is a lease without keys (`lease-table.ts`), so it expires or is released like any
  * lease. Each queue is a doubly linked list, so joining and leaving take constant time.
  */
-import { type LeaseUpdate, localLeaseState } from '../../protocol/lease-update.js';
-import type { LockRequestRow } from './lease-row.js';
+import { type LeaseUpdate, localLeaseState } from '../../protocol/lease-update.ts';
+import type { LockRequestRow } from './lease-row.ts';
 
 /** A held lock: its name, the holder's fencing token, and the number of waiters. */
 export type LockRow = readonly [name: string, token: number, waiters: number];

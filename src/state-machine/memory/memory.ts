@@ -6,9 +6,9 @@
  * provides typed views of it, and `Pages` hands out pages, which `slab.ts` divides into smaller
  * allocations.
  */
-import { RaftError } from '../../base/errors.js';
-import { growMemory, reserveMemory } from '../../base/memory/lazy-memory.js';
-import { FreeRuns } from './free-runs.js';
+import { RaftError } from '../../base/errors.ts';
+import { growMemory, reserveMemory } from '../../base/memory/lazy-memory.ts';
+import { FreeRuns } from './free-runs.ts';
 
 /** The location of an allocation in the memory, in units of 8 bytes. 0 is the null address. */
 export type Address = number;

@@ -21,11 +21,11 @@
  * become visible before it.
  */
 
-import { addFenced, exchangeFenced, fence } from '../../base/memory/fences.js';
-import type { SlotConfiguration } from '../../base/memory/member-table.js';
-import { hasQuorumOfBits } from '../../raft/quorum.js';
-import { type ChangeNumber, column, type History, rowWords } from '../keys/history.js';
-import type { Address, MemoryView } from './memory.js';
+import { addFenced, exchangeFenced, fence } from '../../base/memory/fences.ts';
+import type { SlotConfiguration } from '../../base/memory/member-table.ts';
+import { hasQuorumOfBits } from '../../raft/quorum.ts';
+import { type ChangeNumber, column, type History, rowWords } from '../keys/history.ts';
+import type { Address, MemoryView } from './memory.ts';
 
 const tableWord = 0;
 const revisionWord = 1;

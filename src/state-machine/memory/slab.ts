@@ -10,7 +10,7 @@
  * they accept no new records while `keys/defragmenter.ts` moves the existing ones out, so that
  * their pages become free.
  */
-import { type Address, type Pages, pageBits, pageUnits, unitBytes } from './memory.js';
+import { type Address, type Pages, pageBits, pageUnits, unitBytes } from './memory.ts';
 
 interface Block {
   /** The block's first page. */

@@ -7,7 +7,7 @@
  *
  * Both functions copy whole units, so they access up to 7 bytes past the end of the value.
  */
-import type { Address, MemoryView } from './memory.js';
+import type { Address, MemoryView } from './memory.ts';
 
 /** Above this length, a native copy is faster. */
 export const unitCopyBytesMax = 384;

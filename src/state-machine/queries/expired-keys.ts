@@ -6,14 +6,14 @@
  * expiry and not be applied yet, and the key would then appear to come back.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { isDueLease } from '../../protocol/entry.js';
-import { isOnceKey, onceStart } from '../../protocol/once-keys.js';
-import { isSingleKeySpan } from '../commands/key-commands.js';
-import type { Records } from '../keys/records.js';
-import type { Address } from '../memory/memory.js';
-import type { State } from '../state.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { isDueLease } from '../../protocol/entry.ts';
+import { isOnceKey, onceStart } from '../../protocol/once-keys.ts';
+import { isSingleKeySpan } from '../commands/key-commands.ts';
+import type { Records } from '../keys/records.ts';
+import type { Address } from '../memory/memory.ts';
+import type { State } from '../state.ts';
 
 /**
  * Returns the time at which a read began, on the store's replicated clock: the read must not return

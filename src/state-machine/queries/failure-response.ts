@@ -4,14 +4,14 @@
  * or the oldest or newest available revision after a request for one that is out of range.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { op } from '../../protocol/command.js';
-import { type Outcome, outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import { PieceBuffer } from '../../protocol/snapshot-format.js';
-import type { Contents } from '../contents.js';
-import { firstRevision } from '../keys/records.js';
-import { addEntry } from './range-read.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { op } from '../../protocol/command.ts';
+import { type Outcome, outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import { PieceBuffer } from '../../protocol/snapshot-format.ts';
+import type { Contents } from '../contents.ts';
+import { firstRevision } from '../keys/records.ts';
+import { addEntry } from './range-read.ts';
 
 /**
  * Once a batch's response is this long, further entries omit their values. Replicas have to cache

@@ -3,15 +3,15 @@
  * status of a client thread's lock requests, and reading the time left on a lease or TTL.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
-import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.js';
-import { outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import type { Contents } from '../contents.js';
-import { isLockRequest } from '../leases/lease-row.js';
-import type { LeaseTable } from '../leases/lease-table.js';
-import type { StoreTime } from '../store-time.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { deadlineOf, firstDeadlineId } from '../../protocol/entry.ts';
+import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import type { Contents } from '../contents.ts';
+import { isLockRequest } from '../leases/lease-row.ts';
+import type { LeaseTable } from '../leases/lease-table.ts';
+import type { StoreTime } from '../store-time.ts';
 
 /** Responds to `op.locks` with a `LockPage` as JSON. */
 export function readLocks(

@@ -3,10 +3,10 @@
  * are the most contended, who holds them, and who is waiting. The scan is a generator (`Work`) that
  * pauses after each page of the lock table, so that it does not block the node.
  */
-import type { LockRow } from '../leases/lock-table.js';
-import type { StateMachine } from '../state-machine.js';
-import type { Work } from '../work.js';
-import { TopRows } from './top-rows.js';
+import type { LockRow } from '../leases/lock-table.ts';
+import type { StateMachine } from '../state-machine.ts';
+import type { Work } from '../work.ts';
+import { TopRows } from './top-rows.ts';
 
 export interface LockFacts {
   readonly name: string;

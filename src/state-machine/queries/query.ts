@@ -6,21 +6,21 @@
  * Most linearizable `get` calls do not come here, because the client reads the leader's memory
  * directly (`../reader.ts`).
  */
-import { bugError } from '../../base/errors.js';
-import { isOneBatch } from '../../protocol/batch-check.js';
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { type ByteRange, viewOf } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
-import { type Outcome, outcome } from '../../protocol/outcome.js';
-import { ResponseWriter } from '../../protocol/response.js';
-import type { Contents } from '../contents.js';
-import { firstRevision } from '../keys/records.js';
-import { valueBytesOf, valueStartOf } from '../keys/version.js';
-import type { State } from '../state.js';
-import { readStartMsOf, touchesExpiredKey } from './expired-keys.js';
-import { pushFailure } from './failure-response.js';
-import { readLocalLeases, readLocks, readTimeLeft } from './lease-queries.js';
-import { readPage } from './range-read.js';
+import { bugError } from '../../base/errors.ts';
+import { isOneBatch } from '../../protocol/batch-check.ts';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { type ByteRange, viewOf } from '../../protocol/bytes.ts';
+import { op } from '../../protocol/command.ts';
+import { type Outcome, outcome } from '../../protocol/outcome.ts';
+import { ResponseWriter } from '../../protocol/response.ts';
+import type { Contents } from '../contents.ts';
+import { firstRevision } from '../keys/records.ts';
+import { valueBytesOf, valueStartOf } from '../keys/version.ts';
+import type { State } from '../state.ts';
+import { readStartMsOf, touchesExpiredKey } from './expired-keys.ts';
+import { pushFailure } from './failure-response.ts';
+import { readLocalLeases, readLocks, readTimeLeft } from './lease-queries.ts';
+import { readPage } from './range-read.ts';
 
 /** The maximum size of the response to one batch. A request for more is rejected. */
 const readBytesMax = 2 ** 28;

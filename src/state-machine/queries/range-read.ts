@@ -7,17 +7,17 @@
  * (`protocol/entry.ts`). Snapshots, digests and other responses use it too.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag } from '../../protocol/command.js';
-import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
-import { outcome } from '../../protocol/outcome.js';
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
-import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
-import type { StoreBounds } from '../bounds.js';
-import { copyEntry } from '../keys/entry-copy.js';
-import type { KeyCursor } from '../keys/key-index.js';
-import type { KeyView } from '../keys/key-view.js';
-import type { Records } from '../keys/records.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag } from '../../protocol/command.ts';
+import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.ts';
+import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.ts';
+import type { StoreBounds } from '../bounds.ts';
+import { copyEntry } from '../keys/entry-copy.ts';
+import type { KeyCursor } from '../keys/key-index.ts';
+import type { KeyView } from '../keys/key-view.ts';
+import type { Records } from '../keys/records.ts';
 import {
   createRevisionOf,
   leaseOf,
@@ -25,8 +25,8 @@ import {
   valueBytesOf,
   valueStartOf,
   versionOf,
-} from '../keys/version.js';
-import type { Address } from '../memory/memory.js';
+} from '../keys/version.ts';
+import type { Address } from '../memory/memory.ts';
 
 let scannedSoFar = 0;
 

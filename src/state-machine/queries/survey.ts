@@ -7,16 +7,16 @@
  * represented as strings with one character per byte (latin1).
  */
 
-import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
-import { onceStart } from '../../protocol/once-keys.js';
-import { afterPrefix } from '../../protocol/prefix.js';
-import { reservedPrefixes } from '../../protocol/reserved-keys.js';
-import { leaseOf, revisionOf, valueBytesOf, versionBytes } from '../keys/version.js';
-import type { Address } from '../memory/memory.js';
-import type { StateMachine } from '../state-machine.js';
-import type { KeyCount } from '../usage/key-sample.js';
-import type { Work } from '../work.js';
-import { TopRows } from './top-rows.js';
+import { deadlineOf, firstDeadlineId } from '../../protocol/entry.ts';
+import { onceStart } from '../../protocol/once-keys.ts';
+import { afterPrefix } from '../../protocol/prefix.ts';
+import { reservedPrefixes } from '../../protocol/reserved-keys.ts';
+import { leaseOf, revisionOf, valueBytesOf, versionBytes } from '../keys/version.ts';
+import type { Address } from '../memory/memory.ts';
+import type { StateMachine } from '../state-machine.ts';
+import type { KeyCount } from '../usage/key-sample.ts';
+import type { Work } from '../work.ts';
+import { TopRows } from './top-rows.ts';
 
 export interface PrefixSize extends KeyCount {
   readonly prefix: string;

@@ -18,19 +18,19 @@
  * loop iteration runs out (`work.ts`).
  */
 
-import { isRaftError } from '../../base/errors.js';
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { batchField, op } from '../../protocol/command.js';
-import { type Outcome, outcome } from '../../protocol/outcome.js';
-import type { ResponseWriter } from '../../protocol/response.js';
-import { changeKey } from '../commands/key-commands.js';
-import { loggedMachine } from '../commands/logged-machine.js';
-import { type Contents, stateBytesMax } from '../contents.js';
-import { revisionOf } from '../keys/version.js';
-import type { MachineHost } from '../machine-host.js';
-import { messageOf, messageToBytes } from '../machine-results.js';
-import type { State } from '../state.js';
-import type { Work } from '../work.js';
+import { isRaftError } from '../../base/errors.ts';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { batchField, op } from '../../protocol/command.ts';
+import { type Outcome, outcome } from '../../protocol/outcome.ts';
+import type { ResponseWriter } from '../../protocol/response.ts';
+import { changeKey } from '../commands/key-commands.ts';
+import { loggedMachine } from '../commands/logged-machine.ts';
+import { type Contents, stateBytesMax } from '../contents.ts';
+import { revisionOf } from '../keys/version.ts';
+import type { MachineHost } from '../machine-host.ts';
+import { messageOf, messageToBytes } from '../machine-results.ts';
+import type { State } from '../state.ts';
+import type { Work } from '../work.ts';
 
 interface MachineState {
   readonly bytes: Buffer;

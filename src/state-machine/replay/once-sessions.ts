@@ -8,24 +8,24 @@
  * forms of one key, in either order. Each form therefore looks for a first use in the other, so
  * that the command is never applied twice.
  */
-import { tryOrUndefined } from '../../base/errors.js';
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { bufferOf, viewOf } from '../../protocol/bytes.js';
-import { codecs } from '../../protocol/codecs.js';
-import { submitRules } from '../../protocol/custom-machine.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { bufferOf, viewOf } from '../../protocol/bytes.ts';
+import { codecs } from '../../protocol/codecs.ts';
+import { submitRules } from '../../protocol/custom-machine.ts';
 import {
   commandKeyOf,
   machineSuffixBytes,
   onceSessionPrefix,
   onceStart,
   recordKeyOf,
-} from '../../protocol/once-keys.js';
-import { type RecordedCommand, recordIn } from '../../protocol/once-record.js';
-import { outcome } from '../../protocol/outcome.js';
-import { ResponseReader } from '../../protocol/response.js';
-import { recordOfSuccess, storedIn } from '../commands/once-command.js';
-import { type CommandResult, commandResult } from '../machine-results.js';
-import type { State } from '../state.js';
+} from '../../protocol/once-keys.ts';
+import { type RecordedCommand, recordIn } from '../../protocol/once-record.ts';
+import { outcome } from '../../protocol/outcome.ts';
+import { ResponseReader } from '../../protocol/response.ts';
+import { recordOfSuccess, storedIn } from '../commands/once-command.ts';
+import { type CommandResult, commandResult } from '../machine-results.ts';
+import type { State } from '../state.ts';
 
 interface FirstUse {
   readonly revision: number;

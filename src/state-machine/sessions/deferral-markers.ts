@@ -15,11 +15,11 @@
  * the process was killed before that marker was logged, a placeholder applies the whole batch,
  * including the writes that were deferred and never acknowledged.
  */
-import { RaftError } from '../../base/errors.js';
-import { BatchReader } from '../../protocol/batch-reader.js';
-import { BatchWriter } from '../../protocol/batch-writer.js';
-import type { ByteRange } from '../../protocol/bytes.js';
-import { type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.js';
+import { RaftError } from '../../base/errors.ts';
+import { BatchReader } from '../../protocol/batch-reader.ts';
+import { BatchWriter } from '../../protocol/batch-writer.ts';
+import type { ByteRange } from '../../protocol/bytes.ts';
+import { type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.ts';
 
 type Marker = readonly [index: number, clientId: number, firstSerial: number, applied: number];
 

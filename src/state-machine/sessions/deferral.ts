@@ -11,14 +11,14 @@
  * may have a long result. Any other batch stops once its response is long.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import type { ResponseWriter } from '../../protocol/response.js';
-import { hasLongResult } from '../commands/machine-command.js';
-import type { State } from '../state.js';
-import { valueBytesFor } from './response-estimate.js';
-import { shareOf } from './response-limits.js';
-import type { Session } from './session.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import type { ResponseWriter } from '../../protocol/response.ts';
+import { hasLongResult } from '../commands/machine-command.ts';
+import type { State } from '../state.ts';
+import { valueBytesFor } from './response-estimate.ts';
+import { shareOf } from './response-limits.ts';
+import type { Session } from './session.ts';
 
 /** Operations that have no effect unless they take a revision. */
 const conditionalOps: readonly number[] = [op.set, op.update, op.delete, op.cas, op.atomic];

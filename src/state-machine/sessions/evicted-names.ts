@@ -13,7 +13,7 @@
  *
  * Each operation touches only one shard, which keeps it fast as the table grows.
  */
-import { Digest } from '../digest/digest.js';
+import { Digest } from '../digest/digest.ts';
 
 /** What the table keeps for an evicted session. */
 export interface EvictedName {

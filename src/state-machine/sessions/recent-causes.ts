@@ -5,7 +5,7 @@
  * The details include stack traces, which differ between processes (`protocol/causes.ts`). Each
  * node therefore keeps its own cache, which is not part of any snapshot or digest.
  */
-import type { BatchStamp } from '../../protocol/command.js';
+import type { BatchStamp } from '../../protocol/command.ts';
 
 /** The maximum number of errors to keep. At 2 KiB each, they take 2 MiB. */
 const keptCauses = 1_024;

@@ -8,12 +8,12 @@
  * must never change.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { commandFlag, op } from '../../protocol/command.js';
-import { resultBytesMax } from '../../protocol/custom-machine.js';
-import { moveBytesMax } from '../../protocol/prefix.js';
-import type { Contents } from '../contents.js';
-import { valueBytesOf } from '../keys/version.js';
+import type { BatchReader } from '../../protocol/batch-reader.ts';
+import { commandFlag, op } from '../../protocol/command.ts';
+import { resultBytesMax } from '../../protocol/custom-machine.ts';
+import { moveBytesMax } from '../../protocol/prefix.ts';
+import type { Contents } from '../contents.ts';
+import { valueBytesOf } from '../keys/version.ts';
 
 /**
  * Returns the approximate bytes of values in the response if every condition fails, which returns

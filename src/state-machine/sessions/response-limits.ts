@@ -13,8 +13,8 @@
  * The numbers here affect the results of commands, so they are part of the versioned rules for
  * applying the log (`settings.ts`).
  */
-import { moveBytesMax } from '../../protocol/prefix.js';
-import type { Session } from './session.js';
+import { moveBytesMax } from '../../protocol/prefix.ts';
+import type { Session } from './session.ts';
 
 /** The first rules version that defers batches. */
 export const deferringRules = 6;

@@ -8,7 +8,7 @@
  * entry. The sessions of an unmonitored owner remain until they expire, are evicted, or are cleaned
  * up when the cluster restarts.
  */
-import type { Session } from './session.js';
+import type { Session } from './session.ts';
 
 export class SessionOwners {
   /**

@@ -16,13 +16,13 @@
  * reused, so a batch that is still in flight is rejected.
  */
 
-import { type StoreBounds, storeBounds } from '../bounds.js';
-import { type StoreLimits, type StoreSettings, storeLimitsOf } from '../settings.js';
-import type { Budget, Work } from '../work.js';
-import { EvictedNames } from './evicted-names.js';
-import { countedBytesOf, deferringRules, mayLoseResponses } from './response-limits.js';
-import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.js';
-import { SessionOwners } from './session-owners.js';
+import { type StoreBounds, storeBounds } from '../bounds.ts';
+import { type StoreLimits, type StoreSettings, storeLimitsOf } from '../settings.ts';
+import type { Budget, Work } from '../work.ts';
+import { EvictedNames } from './evicted-names.ts';
+import { countedBytesOf, deferringRules, mayLoseResponses } from './response-limits.ts';
+import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.ts';
+import { SessionOwners } from './session-owners.ts';
 
 /** A point-in-time copy of all sessions. The rows are built lazily, during iteration. */
 export interface SessionsSnapshot extends Iterable<SessionRow> {

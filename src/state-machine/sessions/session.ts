@@ -15,7 +15,7 @@
  * Each batch states the lowest serial number that the client is still waiting for. That
  * acknowledges all earlier responses, so `floor` rises and they are dropped.
  */
-import { indexOfResponse, isDeferral } from '../../protocol/response.js';
+import { indexOfResponse, isDeferral } from '../../protocol/response.ts';
 
 /** The serial numbers in a batch's header. */
 export interface BatchSerials {

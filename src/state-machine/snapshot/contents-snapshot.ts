@@ -14,8 +14,8 @@
  * _entries_ (`protocol/entry.ts`).
  */
 
-import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../../protocol/entry.js';
-import { numbersAsBytes } from '../../protocol/response.js';
+import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../../protocol/entry.ts';
+import { numbersAsBytes } from '../../protocol/response.ts';
 import {
   corruptSnapshot,
   PieceBuffer,
@@ -23,13 +23,13 @@ import {
   pieceBytes,
   type StateSnapshot,
   valuePieces,
-} from '../../protocol/snapshot-format.js';
-import type { Contents, StagedImport } from '../contents.js';
-import type { Gap } from '../keys/history.js';
-import type { Records } from '../keys/records.js';
-import type { LeaseRow } from '../leases/lease-row.js';
-import type { MachineHost, MachineReader, Machines } from '../machine-host.js';
-import { addEntry } from '../queries/range-read.js';
+} from '../../protocol/snapshot-format.ts';
+import type { Contents, StagedImport } from '../contents.ts';
+import type { Gap } from '../keys/history.ts';
+import type { Records } from '../keys/records.ts';
+import type { LeaseRow } from '../leases/lease-row.ts';
+import type { MachineHost, MachineReader, Machines } from '../machine-host.ts';
+import { addEntry } from '../queries/range-read.ts';
 
 /** Incrementally reads the contents part of a snapshot. */
 export interface ContentsReader {

@@ -14,24 +14,24 @@
  * before it writes to the memory. The node finds the keys in the hash table, which is complete no
  * matter at which instruction the thread was killed (`keys/key-table.ts`).
  */
-import { entryBytes } from '../../protocol/entry.js';
+import { entryBytes } from '../../protocol/entry.ts';
 import {
   corruptSnapshot,
   PieceBuffer,
   pieceBytes,
   type StateSnapshot,
-} from '../../protocol/snapshot-format.js';
-import { keyPaddingBytes } from '../capacity.js';
-import { column, rowWords } from '../keys/history.js';
-import { sortKeys } from '../keys/key-sort.js';
-import { keysOfTable } from '../keys/key-table.js';
-import { KeyView } from '../keys/key-view.js';
-import type { Records } from '../keys/records.js';
-import { type Address, MemoryView } from '../memory/memory.js';
-import { addEntry } from '../queries/range-read.js';
-import type { State } from '../state.js';
-import { addEnd } from './contents-snapshot.js';
-import { snapshotOf } from './state-snapshot.js';
+} from '../../protocol/snapshot-format.ts';
+import { keyPaddingBytes } from '../capacity.ts';
+import { column, rowWords } from '../keys/history.ts';
+import { sortKeys } from '../keys/key-sort.ts';
+import { keysOfTable } from '../keys/key-table.ts';
+import { KeyView } from '../keys/key-view.ts';
+import type { Records } from '../keys/records.ts';
+import { type Address, MemoryView } from '../memory/memory.ts';
+import { addEntry } from '../queries/range-read.ts';
+import type { State } from '../state.ts';
+import { addEnd } from './contents-snapshot.ts';
+import { snapshotOf } from './state-snapshot.ts';
 
 export interface PartialSnapshot extends StateSnapshot {
   /** The whole snapshot is at most this many bytes longer than the partial one. */

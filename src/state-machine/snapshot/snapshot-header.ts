@@ -3,9 +3,9 @@
  * Startup, backup and recovery code use this, mainly to get at the cluster membership. Each
  * function takes the snapshot as a sequence of byte chunks.
  */
-import { corruptSnapshot, PieceCursor, valuePieces } from '../../protocol/snapshot-format.js';
-import type { RaftMembership } from '../../raft/index.js';
-import { type Header, readHeader } from './state-snapshot.js';
+import { corruptSnapshot, PieceCursor, valuePieces } from '../../protocol/snapshot-format.ts';
+import type { RaftMembership } from '../../raft/index.ts';
+import { type Header, readHeader } from './state-snapshot.ts';
 
 /** The maximum size of a header. A large header consists mostly of node names. */
 const headerBytesMax = 2 ** 24;

@@ -13,15 +13,15 @@ import {
   type SnapshotReader,
   type StateSnapshot,
   valuePieces,
-} from '../../protocol/snapshot-format.js';
-import type { RaftMembership } from '../../raft/index.js';
-import type { ShardSnapshot } from '../sessions/evicted-names.js';
-import type { SessionRow } from '../sessions/session.js';
-import { SessionTable } from '../sessions/session-table.js';
-import type { StoreSettings } from '../settings.js';
-import type { State } from '../state.js';
-import { StoreTime, type TimeRow } from '../store-time.js';
-import { contentsReaderOf, contentsSnapshotOf, type EntriesWriter } from './contents-snapshot.js';
+} from '../../protocol/snapshot-format.ts';
+import type { RaftMembership } from '../../raft/index.ts';
+import type { ShardSnapshot } from '../sessions/evicted-names.ts';
+import type { SessionRow } from '../sessions/session.ts';
+import { SessionTable } from '../sessions/session-table.ts';
+import type { StoreSettings } from '../settings.ts';
+import type { State } from '../state.ts';
+import { StoreTime, type TimeRow } from '../store-time.ts';
+import { contentsReaderOf, contentsSnapshotOf, type EntriesWriter } from './contents-snapshot.ts';
 
 /**
  * The version of the snapshot format. Versions from 6 on differ only in lacking later additions, so

@@ -6,10 +6,10 @@
  * and therefore not part of the replicated state.
  */
 
-import { keyText } from '../../protocol/key-text.js';
-import { reservedPrefixes } from '../../protocol/reserved-keys.js';
-import type { State } from '../state.js';
-import { type Occupant, occupantsOf, type StoredJobState } from './occupants.js';
+import { keyText } from '../../protocol/key-text.ts';
+import { reservedPrefixes } from '../../protocol/reserved-keys.ts';
+import type { State } from '../state.ts';
+import { type Occupant, occupantsOf, type StoredJobState } from './occupants.ts';
 
 /**
  * The hint is cached for this long while the store changes little, so a burst of rejections is

@@ -7,10 +7,10 @@
  * represents the keys around it. It then bisects the gaps in which the group changes or the size
  * differs sharply, so it also finds a group of a few large values among many keys.
  */
-import type { NumberedKeys } from '../keys/key-order.js';
-import type { Records } from '../keys/records.js';
-import { valueBytesOf, versionBytes } from '../keys/version.js';
-import type { Address } from '../memory/memory.js';
+import type { NumberedKeys } from '../keys/key-order.ts';
+import type { Records } from '../keys/records.ts';
+import { valueBytesOf, versionBytes } from '../keys/version.ts';
+import type { Address } from '../memory/memory.ts';
 
 /** The number of evenly spread samples. Up to as many again may be taken between them. */
 const spreadKeys = 1_024;

@@ -7,13 +7,13 @@
  * are strings with one character per byte (latin1).
  */
 
-import { afterPrefix } from '../../protocol/prefix.js';
-import { reservedPrefixes } from '../../protocol/reserved-keys.js';
-import { storeBytesDefault } from '../capacity.js';
-import type { Contents } from '../contents.js';
-import type { Records } from '../keys/records.js';
-import type { Address } from '../memory/memory.js';
-import { type KeyCount, sampleKeys } from './key-sample.js';
+import { afterPrefix } from '../../protocol/prefix.ts';
+import { reservedPrefixes } from '../../protocol/reserved-keys.ts';
+import { storeBytesDefault } from '../capacity.ts';
+import type { Contents } from '../contents.ts';
+import type { Records } from '../keys/records.ts';
+import type { Address } from '../memory/memory.ts';
+import { type KeyCount, sampleKeys } from './key-sample.ts';
 
 /** A queue's keys continue with `NAME/STATE/` after this prefix (docs/internals/formats.md). */
 const queuesPrefix = `${reservedPrefixes.queue}v1/`;

@@ -4,8 +4,8 @@
  * be detected.
  */
 import { dirname } from 'node:path';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { FileSystem } from '../file-system/file-system.js';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
 
 /** Reads the file's properties. The caller must verify the checksum. */
 export function readJsonObject(

@@ -8,10 +8,10 @@ import { existsSync, statSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { isHeldExclusively, whenFree } from '../../base/system/held-files.js';
-import { storageFailure } from '../storage-error.js';
-import { isLocked, lockDirectories } from './directory-lock.js';
+import { RaftError } from '../../base/errors.ts';
+import { isHeldExclusively, whenFree } from '../../base/system/held-files.ts';
+import { storageFailure } from '../storage-error.ts';
+import { isLocked, lockDirectories } from './directory-lock.ts';
 
 /** A temporary copy. Disposing it removes the copy and releases any locks on the originals. */
 export interface DirectoryCopy extends AsyncDisposable {

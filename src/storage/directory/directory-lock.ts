@@ -4,10 +4,10 @@
  * and report failures as `RaftError`s. `assertSyncAllowed` checks that this process may call fsync.
  */
 import { fsyncSync } from 'node:fs';
-import { RaftError } from '../../base/errors.js';
-import { QueuedFileSystem } from '../file-system/queued-file-system.js';
-import { type DirectoryLock, lockDirectory, whyLocked } from '../owner/lock.js';
-import { storageFailure } from '../storage-error.js';
+import { RaftError } from '../../base/errors.ts';
+import { QueuedFileSystem } from '../file-system/queued-file-system.ts';
+import { type DirectoryLock, lockDirectory, whyLocked } from '../owner/lock.ts';
+import { storageFailure } from '../storage-error.ts';
 
 export { type DirectoryLock, lockDirectory };
 

@@ -8,8 +8,8 @@
  * directory cannot be used to borrow root's privileges.
  */
 import { closeSync, openSync, statSync } from 'node:fs';
-import { RaftError } from '../../base/errors.js';
-import { identityPath } from './identity.js';
+import { RaftError } from '../../base/errors.ts';
+import { identityPath } from './identity.ts';
 
 /** Whether this node's files belong to a user other than the effective one. */
 export function hasOtherOwner(directory: string): boolean {

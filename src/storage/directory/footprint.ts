@@ -9,11 +9,11 @@
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import type { Identity } from '../descriptions.js';
-import { nodeFileSystem } from '../file-system/file-system.js';
-import { readContents } from '../node-contents.js';
-import { identityPath, readIdentity, writeIdentity } from './identity.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import type { Identity } from '../descriptions.ts';
+import { nodeFileSystem } from '../file-system/file-system.ts';
+import { readContents } from '../node-contents.ts';
+import { identityPath, readIdentity, writeIdentity } from './identity.ts';
 
 const nodeFile = /\.(?:wal|snapshot|snapshot-part)$/;
 

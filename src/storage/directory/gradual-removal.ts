@@ -9,10 +9,10 @@
  */
 import { closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { platform } from '../../base/runtime/platform.js';
-import { closeInBackground } from '../../base/system/background-close.js';
-import { sleep, systemClock } from '../../base/time/clock.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { platform } from '../../base/runtime/platform.ts';
+import { closeInBackground } from '../../base/system/background-close.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
 
 /** The most that one step frees. A step of this size delays a sync by a few milliseconds. */
 const stepBytesMax = 2 ** 22;

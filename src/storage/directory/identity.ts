@@ -12,10 +12,10 @@
  */
 
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.js';
-import type { FileSystem } from '../file-system/file-system.js';
+import { RaftError } from '../../base/errors.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
 import {
   dataFormat,
   mayBeFlipped,
@@ -23,11 +23,11 @@ import {
   replayedFormat,
   settingsFormat,
   writtenVersions,
-} from '../format.js';
-import { attempt, divergedError } from '../storage-error.js';
-import { corruptionError } from '../wal/wal-segment.js';
-import { checksumOf, readJsonObject, writeChecked } from './checked-json.js';
-import { format3IdentityOf, oldIdentityOf } from './old-identity.js';
+} from '../format.ts';
+import { attempt, divergedError } from '../storage-error.ts';
+import { corruptionError } from '../wal/wal-segment.ts';
+import { checksumOf, readJsonObject, writeChecked } from './checked-json.ts';
+import { format3IdentityOf, oldIdentityOf } from './old-identity.ts';
 
 /**
  * The 32-bit id stamped on a node's log and snapshot files, to tell them from those of other nodes.

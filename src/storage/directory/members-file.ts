@@ -7,12 +7,12 @@
  * wins.
  */
 import { join } from 'node:path';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import type { FileSystem } from '../file-system/file-system.js';
-import { mayBeFlipped, rejectNewerFormat } from '../format.js';
-import { attempt } from '../storage-error.js';
-import { corruptionError } from '../wal/wal-segment.js';
-import { checksumOf, readJsonObject, writeChecked } from './checked-json.js';
+import type { Configuration, NodeId } from '../../raft/index.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { mayBeFlipped, rejectNewerFormat } from '../format.ts';
+import { attempt } from '../storage-error.ts';
+import { corruptionError } from '../wal/wal-segment.ts';
+import { checksumOf, readJsonObject, writeChecked } from './checked-json.ts';
 
 /**
  * The contents of `members.json`. The fields after `founders` are documented in

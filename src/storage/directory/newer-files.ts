@@ -2,17 +2,17 @@
  * Guards against downgrades: scans data directories for files written by a later release of balsa.
  * Callers run this before they change anything, so that such a directory is left untouched.
  */
-import { isRaftError } from '../../base/errors.js';
-import type { FileSystem } from '../file-system/file-system.js';
-import { mayBeFlipped, rejectNewerFormat } from '../format.js';
-import { listSnapshots, SnapshotFileReader, snapshotPath } from '../snapshot/snapshot-files.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { mayBeFlipped, rejectNewerFormat } from '../format.ts';
+import { listSnapshots, SnapshotFileReader, snapshotPath } from '../snapshot/snapshot-files.ts';
 import {
   listSegments,
   readSegmentHeader,
   segmentHeaderBytes,
   segmentPath,
-} from '../wal/wal-segment.js';
-import { readIdentity } from './identity.js';
+} from '../wal/wal-segment.ts';
+import { readIdentity } from './identity.ts';
 
 /**
  * Throws `RAFT_STORAGE_NEWER` if any file in these directories has a later format. Only headers are

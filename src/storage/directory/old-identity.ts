@@ -8,7 +8,7 @@
  *     format 2   has `checksum` and `machines`
  *     mixed      the format 1 release opened a format 2 directory and added `machine`
  */
-import type { Identity, MachineNames } from '../descriptions.js';
+import type { Identity, MachineNames } from '../descriptions.ts';
 
 type Members = Readonly<Record<string, unknown>>;
 

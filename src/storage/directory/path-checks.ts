@@ -3,9 +3,9 @@
  * the real file system directly rather than the `FileSystem` abstraction. None of them throws.
  */
 import { type BigIntStats, rmdirSync, statSync } from 'node:fs';
-import { tryOrUndefined } from '../../base/errors.js';
-import { platform } from '../../base/runtime/platform.js';
-import { nodeFiles } from '../../base/system/node-files.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { platform } from '../../base/runtime/platform.ts';
+import { nodeFiles } from '../../base/system/node-files.ts';
 
 /** Whether two paths lead to the same directory, for example through a symbolic link or a mount. */
 export function isSameDirectory(one: string, other: string): boolean {

@@ -9,9 +9,9 @@
  */
 
 import { join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { nodeSystem } from '../../base/system/node-system.js';
-import type { ProcessIdentity, System } from '../../base/system/system.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { nodeSystem } from '../../base/system/node-system.ts';
+import type { ProcessIdentity, System } from '../../base/system/system.ts';
 
 /** The parts of a marked file name: its purpose, its random id, and the mark of its process. */
 export interface MarkedName {

@@ -16,18 +16,18 @@
  */
 
 import { join } from 'node:path';
-import { isRaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import type { Identity } from '../descriptions.js';
-import type { FileStorageOptions } from '../file-storage-options.js';
-import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
-import { mostUpToDate, type NodeContents, readContents, writeContents } from '../node-contents.js';
-import { attempt, withRepairAdvice } from '../storage-error.js';
-import { lockDirectories } from './directory-lock.js';
-import { directoryIdOf, isBootstrapped, readIdentity, writeIdentity } from './identity.js';
-import { membersFilePath, readMembersFile, type StoredMembership } from './members-file.js';
-import { rejectNewerFiles } from './newer-files.js';
-import { finishedFiles } from './replacement.js';
+import { isRaftError } from '../../base/errors.ts';
+import { optionError } from '../../base/options/options.ts';
+import type { Identity } from '../descriptions.ts';
+import type { FileStorageOptions } from '../file-storage-options.ts';
+import { type FileSystem, nodeFileSystem } from '../file-system/file-system.ts';
+import { mostUpToDate, type NodeContents, readContents, writeContents } from '../node-contents.ts';
+import { attempt, withRepairAdvice } from '../storage-error.ts';
+import { lockDirectories } from './directory-lock.ts';
+import { directoryIdOf, isBootstrapped, readIdentity, writeIdentity } from './identity.ts';
+import { membersFilePath, readMembersFile, type StoredMembership } from './members-file.ts';
+import { rejectNewerFiles } from './newer-files.ts';
+import { finishedFiles } from './replacement.ts';
 
 export interface Rebuilt {
   readonly nodeId: string;

@@ -18,13 +18,13 @@
  * `cluster/directories/in-steps.ts` runs them without blocking the thread.
  */
 import { join } from 'node:path';
-import { isRaftError } from '../../base/errors.js';
-import type { Identity } from '../descriptions.js';
-import type { FileSystem } from '../file-system/file-system.js';
-import { type NodeContents, writeContents } from '../node-contents.js';
-import { segmentPath } from '../wal/wal-segment.js';
-import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
-import { membersFilePath, type StoredMembership, writeMembersFile } from './members-file.js';
+import { isRaftError } from '../../base/errors.ts';
+import type { Identity } from '../descriptions.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { type NodeContents, writeContents } from '../node-contents.ts';
+import { segmentPath } from '../wal/wal-segment.ts';
+import { directoryIdOf, readIdentity, writeIdentity } from './identity.ts';
+import { membersFilePath, type StoredMembership, writeMembersFile } from './members-file.ts';
 
 const suffix = '.staged';
 const identityName = 'identity.json';

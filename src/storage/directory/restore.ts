@@ -15,19 +15,19 @@
  * `cluster/directories/in-steps.ts` runs them without blocking the thread.
  */
 import { join } from 'node:path';
-import { bugError, RaftError } from '../../base/errors.js';
-import type { Entry } from '../../raft/index.js';
-import type { Identity } from '../descriptions.js';
-import { openFileStorage } from '../file-storage.js';
-import type { FileStorageOptions } from '../file-storage-options.js';
-import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
-import { dataFormat } from '../format.js';
-import type { BackupState } from '../snapshot/backup-file.js';
-import type { Storage } from '../storage.js';
-import { storageFailure } from '../storage-error.js';
-import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
-import { membersFilePath } from './members-file.js';
-import { rejectNewerFiles } from './newer-files.js';
+import { bugError, RaftError } from '../../base/errors.ts';
+import type { Entry } from '../../raft/index.ts';
+import type { Identity } from '../descriptions.ts';
+import { openFileStorage } from '../file-storage.ts';
+import type { FileStorageOptions } from '../file-storage-options.ts';
+import { type FileSystem, nodeFileSystem } from '../file-system/file-system.ts';
+import { dataFormat } from '../format.ts';
+import type { BackupState } from '../snapshot/backup-file.ts';
+import type { Storage } from '../storage.ts';
+import { storageFailure } from '../storage-error.ts';
+import { directoryIdOf, readIdentity, writeIdentity } from './identity.ts';
+import { membersFilePath } from './members-file.ts';
+import { rejectNewerFiles } from './newer-files.ts';
 
 /** The initial state of a restored cluster. */
 export interface RestoredState extends BackupState {

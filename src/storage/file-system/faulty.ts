@@ -5,8 +5,8 @@
  * unchanged.
  */
 
-import { Prng } from '../../base/prng.js';
-import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
+import { Prng } from '../../base/prng.ts';
+import type { FileSystem, IfHeld, OpenFile } from './file-system.ts';
 
 /**
  * The faults to inject into a node's disk. Each `…Chance` option is a probability from 0 to 1 per

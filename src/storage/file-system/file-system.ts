@@ -12,20 +12,20 @@ import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { platform } from '../../base/runtime/platform.js';
-import { closeInBackground } from '../../base/system/background-close.js';
-import { syncFolder } from '../../base/system/folder-sync.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { platform } from '../../base/runtime/platform.ts';
+import { closeInBackground } from '../../base/system/background-close.ts';
+import { syncFolder } from '../../base/system/folder-sync.ts';
 import {
   createWhenFree,
   isHeld,
   isHeldExclusively,
   isListed,
   whenFreeSync,
-} from '../../base/system/held-files.js';
-import { makeDirectory, ownerToInherit } from '../../base/system/make-directory.js';
-import { codeOf } from '../../base/system/system.js';
-import { fileRemovedError } from '../storage-error.js';
+} from '../../base/system/held-files.ts';
+import { makeDirectory, ownerToInherit } from '../../base/system/make-directory.ts';
+import { codeOf } from '../../base/system/system.ts';
+import { fileRemovedError } from '../storage-error.ts';
 
 /** A file that is open for reading and writing, until it is disposed. */
 export interface OpenFile extends Disposable {

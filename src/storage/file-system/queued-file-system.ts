@@ -15,16 +15,16 @@
  */
 import { closeSync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
-import { syncFolderLater } from '../../base/system/folder-sync.js';
-import { isHeld, whenFree } from '../../base/system/held-files.js';
-import { makeDirectory } from '../../base/system/make-directory.js';
+import { syncFolderLater } from '../../base/system/folder-sync.ts';
+import { isHeld, whenFree } from '../../base/system/held-files.ts';
+import { makeDirectory } from '../../base/system/make-directory.ts';
 import {
   type FileSystem,
   freeBytesOf,
   type IfHeld,
   nodeFileSystem,
   type OpenFile,
-} from './file-system.js';
+} from './file-system.ts';
 
 /** A completion callback. It receives the error that failed the queue, if there was one. */
 type WhenDone = (error?: unknown) => void;

@@ -4,11 +4,11 @@
  * its log index.
  */
 
-import { asInteger } from '../../base/memory/integer.js';
-import type { EntryHeader } from '../../raft/index.js';
-import { entryKinds } from '../format.js';
-import { rowCells } from './layout.js';
-import type { SharedMemory } from './shared-memory.js';
+import { asInteger } from '../../base/memory/integer.ts';
+import type { EntryHeader } from '../../raft/index.ts';
+import { entryKinds } from '../format.ts';
+import { rowCells } from './layout.ts';
+import type { SharedMemory } from './shared-memory.ts';
 
 /** One row: the metadata of an entry, and where its payload starts. */
 export interface Row extends EntryHeader {

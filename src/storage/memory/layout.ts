@@ -7,13 +7,13 @@
  * space.
  */
 
-import { reserveMemory } from '../../base/memory/lazy-memory.js';
+import { reserveMemory } from '../../base/memory/lazy-memory.ts';
 import {
   checkOptions,
   integer,
   invalidValue,
   type OptionTable,
-} from '../../base/options/options.js';
+} from '../../base/options/options.ts';
 
 /** The size limits of an in-memory storage. */
 export interface MemoryStorageOptions {

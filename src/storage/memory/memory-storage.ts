@@ -16,8 +16,8 @@
  * Opening reads the bounds and the rows within them, and ignores everything else in the memory.
  */
 
-import { bugError, RaftError } from '../../base/errors.js';
-import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
+import { bugError, RaftError } from '../../base/errors.ts';
+import type { Entry, EntryHeader, HardState } from '../../raft/index.ts';
 import type {
   SnapshotBytes,
   SnapshotHead,
@@ -29,9 +29,9 @@ import type {
   StoredLog,
   StoredPayload,
   StoredSnapshots,
-} from '../storage.js';
-import { IndexTable } from './index-table.js';
-import { footprint, type MemoryStorageBuffers, type SnapshotSlot } from './layout.js';
+} from '../storage.ts';
+import { IndexTable } from './index-table.ts';
+import { footprint, type MemoryStorageBuffers, type SnapshotSlot } from './layout.ts';
 import {
   assertFollows,
   assertSane,
@@ -39,9 +39,9 @@ import {
   boundsCodec,
   DoubleBufferedRecord,
   hardStateCodec,
-} from './record.js';
-import { type KeptTail, Segments } from './segments.js';
-import { SharedMemory, SlotSink } from './shared-memory.js';
+} from './record.ts';
+import { type KeptTail, Segments } from './segments.ts';
+import { SharedMemory, SlotSink } from './shared-memory.ts';
 
 /**
  * Opens the storage that `createMemory` allocated, which may be new or left behind by a dead

@@ -12,17 +12,17 @@
  * thread dies in between, the old record remains intact.
  */
 
-import { bugError, RaftError } from '../../base/errors.js';
-import { asInteger } from '../../base/memory/integer.js';
-import type { HardState } from '../../raft/index.js';
+import { bugError, RaftError } from '../../base/errors.ts';
+import { asInteger } from '../../base/memory/integer.ts';
+import type { HardState } from '../../raft/index.ts';
 import {
   boundsLocation,
   hardStateLocation,
   nodeIdLengthMax,
   type RecordLocation,
   type SnapshotSlot,
-} from './layout.js';
-import type { SharedMemory } from './shared-memory.js';
+} from './layout.ts';
+import type { SharedMemory } from './shared-memory.ts';
 
 /** Where a record is stored, and how it is converted to and from float64 cells. */
 interface RecordCodec<T> {

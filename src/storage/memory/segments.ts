@@ -17,7 +17,7 @@
  * the same information, and `restore` rebuilds the state from it after a restart.
  */
 
-import { footprint } from './layout.js';
+import { footprint } from './layout.ts';
 
 /** The last entry that remains after a truncation, and the offset at which its payload ends. */
 export interface KeptTail {

@@ -6,10 +6,10 @@
  * can stop at each one in turn, and so cover every possible crash point
  * (`test/storage/kill.test.ts`).
  */
-import { bytesOf, growMemory } from '../../base/memory/lazy-memory.js';
-import { setBytes } from '../../base/memory/shared-copy.js';
-import type { SnapshotSink, StorageResult } from '../storage.js';
-import type { MemoryStorageBuffers, SnapshotSlot, SnapshotSlots } from './layout.js';
+import { bytesOf, growMemory } from '../../base/memory/lazy-memory.ts';
+import { setBytes } from '../../base/memory/shared-copy.ts';
+import type { SnapshotSink, StorageResult } from '../storage.ts';
+import type { MemoryStorageBuffers, SnapshotSlot, SnapshotSlots } from './layout.ts';
 
 /** A shared buffer that grows on demand as it is written. */
 export class GrowingBytes {

@@ -17,10 +17,10 @@
  * refused connection prove that the owner is dead.
  */
 import { join } from 'node:path';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { Disk, FileKind, ProcessIdentity, System } from '../../base/system/system.js';
-import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.js';
-import { readFormat1Lock } from './format-1-lock.js';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { Disk, FileKind, ProcessIdentity, System } from '../../base/system/system.ts';
+import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.ts';
+import { readFormat1Lock } from './format-1-lock.ts';
 
 /** A directory and its disk, as one process sees them. */
 export interface ClaimSite {

@@ -9,14 +9,14 @@
  * checks again before a write is acknowledged.
  */
 
-import { whenFreeSync } from '../../base/system/held-files.js';
+import { whenFreeSync } from '../../base/system/held-files.ts';
 import {
   type FileSystem,
   type IfHeld,
   nodeFileSystem,
   type OpenFile,
-} from '../file-system/file-system.js';
-import { fileRemovedError } from '../storage-error.js';
+} from '../file-system/file-system.ts';
+import { fileRemovedError } from '../storage-error.ts';
 
 export class Fence {
   /** The wrapped file system, which checks that the claim file exists before each modification. */

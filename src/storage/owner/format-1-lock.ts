@@ -9,8 +9,8 @@
  * the process that owns the directory, or is empty if the lock was released.
  */
 import { join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { codeOf, type Files, isOutOfSpace } from '../../base/system/system.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { codeOf, type Files, isOutOfSpace } from '../../base/system/system.ts';
 
 /**
  * The owning process, as the old release records it. Fields that the operating system does not

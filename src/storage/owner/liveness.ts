@@ -17,9 +17,9 @@
  * 6. Otherwise the process table decides if it can, and the verdict is `unknown` if it cannot.
  */
 import { join } from 'node:path';
-import { codeOf } from '../../base/system/system.js';
-import { lookUpProcess, type Verdict } from '../directory/process-mark.js';
-import type { Claim, ClaimSite } from './claim.js';
+import { codeOf } from '../../base/system/system.ts';
+import { lookUpProcess, type Verdict } from '../directory/process-mark.ts';
+import type { Claim, ClaimSite } from './claim.ts';
 
 export async function evaluateClaim(place: ClaimSite, claim: Claim): Promise<Verdict> {
   const { system, directory, disk, scopeId, placeId } = place;

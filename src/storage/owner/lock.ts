@@ -8,10 +8,10 @@
  * (`revocation.ts`). Claims of dead processes are removed automatically.
  */
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { platform } from '../../base/runtime/platform.js';
-import { nodeSystem } from '../../base/system/node-system.js';
-import type { System } from '../../base/system/system.js';
+import { RaftError } from '../../base/errors.ts';
+import { platform } from '../../base/runtime/platform.ts';
+import { nodeSystem } from '../../base/system/node-system.ts';
+import type { System } from '../../base/system/system.ts';
 import {
   type Claim,
   type ClaimSite,
@@ -19,10 +19,10 @@ import {
   claimsIn,
   removeClaim,
   straysIn,
-} from './claim.js';
-import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from './format-1-lock.js';
-import { evaluateClaim, probeSocket } from './liveness.js';
-import { type OwnClaim, publishClaim } from './own-claim.js';
+} from './claim.ts';
+import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from './format-1-lock.ts';
+import { evaluateClaim, probeSocket } from './liveness.ts';
+import { type OwnClaim, publishClaim } from './own-claim.ts';
 
 export interface DirectoryLock extends Disposable {
   /** The process owns the directory for as long as this file exists (`fence.ts`). */

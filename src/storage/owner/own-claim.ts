@@ -6,11 +6,11 @@
  * by itself grant the lock: `lock.ts` then checks for competing claims.
  */
 import { join } from 'node:path';
-import { tryOrUndefined } from '../../base/errors.js';
-import { listenPersistently } from '../../base/system/persistent-listener.js';
-import { codeOf } from '../../base/system/system.js';
-import { type Claim, type ClaimSite, claimsIn, newClaim, removeClaim } from './claim.js';
-import { isResourceShortage } from './liveness.js';
+import { tryOrUndefined } from '../../base/errors.ts';
+import { listenPersistently } from '../../base/system/persistent-listener.ts';
+import { codeOf } from '../../base/system/system.ts';
+import { type Claim, type ClaimSite, claimsIn, newClaim, removeClaim } from './claim.ts';
+import { isResourceShortage } from './liveness.ts';
 
 export interface OwnClaim extends Disposable {
   readonly claim: Claim;

@@ -12,15 +12,15 @@
  * 3. Remove the claim.
  */
 import { join } from 'node:path';
-import { codeOf, type ProcessIdentity, type System } from '../../base/system/system.js';
-import { draftNames } from '../disk-space.js';
-import type { FileSystem } from '../file-system/file-system.js';
-import { listSegments, segmentPath, spareSegmentName } from '../wal/wal-segment.js';
-import { type Claim, type ClaimSite, claimSiteOf, removeClaim } from './claim.js';
-import { Fence } from './fence.js';
-import { readFormat1Lock, takeFormat1Lock } from './format-1-lock.js';
-import { lockedError, rivalsIn } from './lock.js';
-import { publishClaim } from './own-claim.js';
+import { codeOf, type ProcessIdentity, type System } from '../../base/system/system.ts';
+import { draftNames } from '../disk-space.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { listSegments, segmentPath, spareSegmentName } from '../wal/wal-segment.ts';
+import { type Claim, type ClaimSite, claimSiteOf, removeClaim } from './claim.ts';
+import { Fence } from './fence.ts';
+import { readFormat1Lock, takeFormat1Lock } from './format-1-lock.ts';
+import { lockedError, rivalsIn } from './lock.ts';
+import { publishClaim } from './own-claim.ts';
 
 const revokedSuffix = '~revoked';
 

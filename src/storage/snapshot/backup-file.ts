@@ -7,15 +7,15 @@
  * once it is complete and durable.
  */
 import { dirname, join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import type { BackupDescription } from '../descriptions.js';
-import { markedName, removeLeftovers } from '../directory/process-mark.js';
-import type { FileSystem } from '../file-system/file-system.js';
-import { dataFormat } from '../format.js';
-import type { SnapshotName } from '../storage.js';
-import { attempt } from '../storage-error.js';
-import { corruptionError } from '../wal/wal-segment.js';
-import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
+import { RaftError } from '../../base/errors.ts';
+import type { BackupDescription } from '../descriptions.ts';
+import { markedName, removeLeftovers } from '../directory/process-mark.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { dataFormat } from '../format.ts';
+import type { SnapshotName } from '../storage.ts';
+import { attempt } from '../storage-error.ts';
+import { corruptionError } from '../wal/wal-segment.ts';
+import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.ts';
 
 /** The state in a backup of any data format, in the form in which a node reads it. */
 export interface BackupState {

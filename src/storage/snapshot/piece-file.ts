@@ -13,12 +13,12 @@
  */
 
 import { dirname } from 'node:path';
-import { asInteger } from '../../base/memory/integer.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import { disposeOnError, type FileSystem, type OpenFile } from '../file-system/file-system.js';
-import type { SnapshotName } from '../storage.js';
-import { attempt } from '../storage-error.js';
-import { corruptionError } from '../wal/wal-segment.js';
+import { asInteger } from '../../base/memory/integer.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import { disposeOnError, type FileSystem, type OpenFile } from '../file-system/file-system.ts';
+import type { SnapshotName } from '../storage.ts';
+import { attempt } from '../storage-error.ts';
+import { corruptionError } from '../wal/wal-segment.ts';
 
 const headerBytes = 48;
 const crcAt = 40;

@@ -7,11 +7,11 @@
  * copied from another node is rejected.
  */
 import { join } from 'node:path';
-import type { FileSystem } from '../file-system/file-system.js';
-import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.js';
-import type { SnapshotBytes, SnapshotName, StoredSnapshots } from '../storage.js';
-import { corruptionError } from '../wal/wal-segment.js';
-import { type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.ts';
+import type { SnapshotBytes, SnapshotName, StoredSnapshots } from '../storage.ts';
+import { corruptionError } from '../wal/wal-segment.ts';
+import { type FoundHead, PieceReader, PieceWriter } from './piece-file.ts';
 
 const magic = 'balsaSNP';
 /** The temporary file name of a snapshot that is being written. */

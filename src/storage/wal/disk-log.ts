@@ -10,13 +10,13 @@
  * The term, the vote and the log's index range are kept in an embedded in-memory storage, because
  * it already enforces their invariants. Its entries and snapshots have empty payloads.
  */
-import { bugError } from '../../base/errors.js';
-import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
-import { type StorageLimits, storageLimits } from '../bounds.js';
-import type { FileSystem } from '../file-system/file-system.js';
-import { createMemory, footprint } from '../memory/layout.js';
-import { assertPayload, openMemoryStorage } from '../memory/memory-storage.js';
-import type { RecoveredState } from '../recovery.js';
+import { bugError } from '../../base/errors.ts';
+import type { Entry, EntryHeader, HardState } from '../../raft/index.ts';
+import { type StorageLimits, storageLimits } from '../bounds.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
+import { createMemory, footprint } from '../memory/layout.ts';
+import { assertPayload, openMemoryStorage } from '../memory/memory-storage.ts';
+import type { RecoveredState } from '../recovery.ts';
 import {
   type SnapshotName,
   type Storage,
@@ -25,12 +25,12 @@ import {
   type StoredLog,
   type StoredPayload,
   saveSnapshot,
-} from '../storage.js';
-import { fileRemovedError, withRepairAdvice } from '../storage-error.js';
-import { LogRows } from './log-rows.js';
-import { notCached, PayloadCache } from './payload-cache.js';
-import { isEntryAt, type PayloadPlace, payloadOffset } from './wal-record.js';
-import { corruptionError, segmentPath } from './wal-segment.js';
+} from '../storage.ts';
+import { fileRemovedError, withRepairAdvice } from '../storage-error.ts';
+import { LogRows } from './log-rows.ts';
+import { notCached, PayloadCache } from './payload-cache.ts';
+import { isEntryAt, type PayloadPlace, payloadOffset } from './wal-record.ts';
+import { corruptionError, segmentPath } from './wal-segment.ts';
 
 export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entriesMax'> {
   readonly entryBytesMax: number;

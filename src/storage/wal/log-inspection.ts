@@ -4,21 +4,21 @@
  * also checks every snapshot. Both work while the node is running.
  */
 
-import type { HardState } from '../../raft/index.js';
-import type { Identity } from '../descriptions.js';
-import { parseJsonObject } from '../directory/checked-json.js';
-import { directoryIdOf, readIdentity } from '../directory/identity.js';
-import { rejectNewerFiles } from '../directory/newer-files.js';
-import { finishedFiles } from '../directory/replacement.js';
-import { type FileSystem, readOnlyFileSystem } from '../file-system/file-system.js';
-import { recoverState } from '../recovery.js';
+import type { HardState } from '../../raft/index.ts';
+import type { Identity } from '../descriptions.ts';
+import { parseJsonObject } from '../directory/checked-json.ts';
+import { directoryIdOf, readIdentity } from '../directory/identity.ts';
+import { rejectNewerFiles } from '../directory/newer-files.ts';
+import { finishedFiles } from '../directory/replacement.ts';
+import { type FileSystem, readOnlyFileSystem } from '../file-system/file-system.ts';
+import { recoverState } from '../recovery.ts';
 import {
   listSnapshots,
   type SnapshotDirectory,
   SnapshotFileReader,
-} from '../snapshot/snapshot-files.js';
-import type { SnapshotName } from '../storage.js';
-import { logLostError, storageFailure } from '../storage-error.js';
+} from '../snapshot/snapshot-files.ts';
+import type { SnapshotName } from '../storage.ts';
+import { logLostError, storageFailure } from '../storage-error.ts';
 import {
   type LogBounds,
   type RecordPosition,
@@ -27,9 +27,9 @@ import {
   readHardState,
   readHead,
   recordType,
-} from './wal-record.js';
-import { type RecordVisitor, type RecoveredWal, recoverWal } from './wal-recovery.js';
-import { corruptionError, listSegments, segmentPath } from './wal-segment.js';
+} from './wal-record.ts';
+import { type RecordVisitor, type RecoveredWal, recoverWal } from './wal-recovery.ts';
+import { corruptionError, listSegments, segmentPath } from './wal-segment.ts';
 
 /** One decoded log record, as plain data. */
 export interface LogLine {

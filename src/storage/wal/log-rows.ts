@@ -3,9 +3,9 @@
  * payload is in the segment files and in the payload cache. A log can hold 262,144 entries by
  * default, so the rows are packed into one flat array of numbers instead of being objects.
  */
-import { asInteger } from '../../base/memory/integer.js';
-import { footprint } from '../memory/layout.js';
-import type { PayloadPlace } from './wal-record.js';
+import { asInteger } from '../../base/memory/integer.ts';
+import { footprint } from '../memory/layout.ts';
+import type { PayloadPlace } from './wal-record.ts';
 
 /**
  * The columns of a row. `sequence` is the number of the segment file, and `start` is the payload's

@@ -7,7 +7,7 @@
  * extra blocks are allocated. `add` returns a *place*, a number that encodes the block and the
  * offset, with which the payload can be looked up later.
  */
-import { footprint } from '../memory/layout.js';
+import { footprint } from '../memory/layout.ts';
 
 /** The place of a payload that was never cached. */
 export const notCached = -1;

@@ -8,10 +8,10 @@
  * snapshot may need its space, and the preallocation is retried after a pause.
  */
 import { join } from 'node:path';
-import { isOutOfSpace } from '../../base/system/system.js';
-import type { OpenFile } from '../file-system/file-system.js';
-import type { SegmentName } from './wal-record.js';
-import { SegmentMaker, type SegmentOptions, spareSegmentName } from './wal-segment.js';
+import { isOutOfSpace } from '../../base/system/system.ts';
+import type { OpenFile } from '../file-system/file-system.ts';
+import type { SegmentName } from './wal-record.ts';
+import { SegmentMaker, type SegmentOptions, spareSegmentName } from './wal-segment.ts';
 
 /** Describes the segment to create. */
 export interface SegmentRequest {

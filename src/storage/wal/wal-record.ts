@@ -16,10 +16,10 @@
  * discarded.
  */
 
-import { asInteger } from '../../base/memory/integer.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
-import { entryKinds } from '../format.js';
+import { asInteger } from '../../base/memory/integer.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { Entry, EntryHeader, HardState } from '../../raft/index.ts';
+import { entryKinds } from '../format.ts';
 
 export const recordHeaderBytes = 24;
 

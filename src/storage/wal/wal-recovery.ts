@@ -12,8 +12,8 @@
  * fall back to the previous snapshot, and `rows` includes them.
  */
 
-import type { HardState } from '../../raft/index.js';
-import type { FileSystem } from '../file-system/file-system.js';
+import type { HardState } from '../../raft/index.ts';
+import type { FileSystem } from '../file-system/file-system.ts';
 import {
   emptyLog,
   type LogBounds,
@@ -27,7 +27,7 @@ import {
   recordType,
   type SegmentEnd,
   scanRecords,
-} from './wal-record.js';
+} from './wal-record.ts';
 import {
   corruptionError,
   listSegments,
@@ -37,7 +37,7 @@ import {
   segmentHeaderBytes,
   segmentPath,
   syncedEndOf,
-} from './wal-segment.js';
+} from './wal-segment.ts';
 
 /** An existing segment, and the highest index of an entry that was ever written to it. */
 export interface KnownSegment {

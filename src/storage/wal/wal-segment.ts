@@ -16,12 +16,12 @@
  */
 
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
-import { allocateScratch } from '../../base/memory/scratch.js';
-import { crc32 } from '../../base/runtime/builtins.js';
-import type { FileSystem, OpenFile } from '../file-system/file-system.js';
-import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.js';
-import type { SegmentName } from './wal-record.js';
+import { RaftError } from '../../base/errors.ts';
+import { allocateScratch } from '../../base/memory/scratch.ts';
+import { crc32 } from '../../base/runtime/builtins.ts';
+import type { FileSystem, OpenFile } from '../file-system/file-system.ts';
+import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.ts';
+import type { SegmentName } from './wal-record.ts';
 
 export const segmentHeaderBytes = 32;
 

@@ -18,12 +18,12 @@
  * survives the loss of the end of the log. `wal-recovery.ts` reads the log back.
  */
 
-import { platform } from '../../base/runtime/platform.js';
-import type { Entry, HardState } from '../../raft/index.js';
-import { type StorageLimits, storageLimits } from '../bounds.js';
-import { disposeOnError, type OpenFile } from '../file-system/file-system.js';
-import { dataFormat } from '../format.js';
-import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.js';
+import { platform } from '../../base/runtime/platform.ts';
+import type { Entry, HardState } from '../../raft/index.ts';
+import { type StorageLimits, storageLimits } from '../bounds.ts';
+import { disposeOnError, type OpenFile } from '../file-system/file-system.ts';
+import { dataFormat } from '../format.ts';
+import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.ts';
 import {
   boundsBody,
   emptyLog,
@@ -39,8 +39,8 @@ import {
   type SegmentName,
   sealRecord,
   writeEntry,
-} from './wal-record.js';
-import type { KnownSegment, RecoveredWal } from './wal-recovery.js';
+} from './wal-record.ts';
+import type { KnownSegment, RecoveredWal } from './wal-recovery.ts';
 import {
   listSegments,
   SegmentMaker,
@@ -48,7 +48,7 @@ import {
   segmentPath,
   withVersion,
   writeSyncedEnd,
-} from './wal-segment.js';
+} from './wal-segment.ts';
 
 export interface WalOptions extends SpareOptions {
   /** Called before the log rolls over to the next segment. It may throw to prevent that. */

@@ -2,9 +2,9 @@
  * The model of `tell` and `ask`, which defines the results, handler runs and actor deaths that are
  * allowed in one round of a generated program.
  */
-import type { DownNotice } from '../../../src/actor/down-notice.js';
-import type { Journal, Seen, Send } from '../fixtures/party.js';
-import type { Step } from './steps.js';
+import type { DownNotice } from '../../../src/actor/down-notice.ts';
+import type { Journal, Seen, Send } from '../fixtures/party.ts';
+import type { Step } from './steps.ts';
 
 export interface Round {
   readonly ringBytes: number;

@@ -3,15 +3,15 @@
  * in rounds. After each round the faults are healed, and the model checks what happened.
  */
 import { setImmediate } from 'node:timers/promises';
-import { type Guest, openGuest } from '../../../src/actor/guest.js';
-import { currentThreadHost, type Host, HostThread } from '../../../src/actor/host.js';
-import { Supervisor } from '../../../src/actor/supervisor/supervisor.js';
-import { isRaftError } from '../../../src/base/errors.js';
-import { Dice } from '../../generated/dice.js';
-import { until } from '../../support/until.js';
-import { handle, Journal, party, perform, type Seen, type Send } from '../fixtures/party.js';
-import { type Round, violationsOf } from './model.js';
-import { children, drawRound, parties, type Step } from './steps.js';
+import { type Guest, openGuest } from '../../../src/actor/guest.ts';
+import { currentThreadHost, type Host, HostThread } from '../../../src/actor/host.ts';
+import { Supervisor } from '../../../src/actor/supervisor/supervisor.ts';
+import { isRaftError } from '../../../src/base/errors.ts';
+import { Dice } from '../../generated/dice.ts';
+import { until } from '../../support/until.ts';
+import { handle, Journal, party, perform, type Seen, type Send } from '../fixtures/party.ts';
+import { type Round, violationsOf } from './model.ts';
+import { children, drawRound, parties, type Step } from './steps.ts';
 
 /** Where the children run: in the test's thread, together in one worker, or in a worker each. */
 export type Placement = 'inline' | 'hosted' | 'threads';

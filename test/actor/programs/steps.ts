@@ -1,6 +1,6 @@
 /** Generates the random steps of each round of an actor program: messages, bursts and faults. */
-import type { Dice } from '../../generated/dice.js';
-import type { Send } from '../fixtures/party.js';
+import type { Dice } from '../../generated/dice.ts';
+import type { Send } from '../fixtures/party.ts';
 
 export const children: string[] = ['a', 'b'];
 export const parties: string[] = ['supervisor', 'guest', ...children];

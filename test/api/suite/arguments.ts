@@ -3,8 +3,8 @@
  * unrecognized one as empty. `../suite.ts` runs these tests on every kind of store.
  */
 import { runInNewContext } from 'node:vm';
-import { impostors, withGetters } from '../../support/odd-objects.js';
-import { all, codeOf, type Fact } from './stage.js';
+import { impostors, withGetters } from '../../support/odd-objects.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 

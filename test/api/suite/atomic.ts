@@ -2,8 +2,8 @@
  * Tests atomic writes, which apply all of their operations in one revision, or none. `../suite.ts`
  * runs these tests on every kind of store.
  */
-import type { Atomic, Store } from '../../../src/api/store.js';
-import { all, codeOf, type Fact, inShort, until } from './stage.js';
+import type { Atomic, Store } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact, inShort, until } from './stage.ts';
 
 export function testAtomic(fact: Fact): void {
   fact(

@@ -5,12 +5,12 @@
 
 import { once } from 'node:events';
 import { Readable } from 'node:stream';
-import { outside } from '../../../src/api/call-context.js';
-import { methodsWhere } from '../../../src/api/method-table.js';
-import { sleep } from '../../../src/base/time/clock.js';
-import { microtasksDrained } from '../../../src/base/time/microtasks.js';
-import { detours, idleAndBusy } from './detours.js';
-import { codeOf, type Fact, gate } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { methodsWhere } from '../../../src/api/method-table.ts';
+import { sleep } from '../../../src/base/time/clock.ts';
+import { microtasksDrained } from '../../../src/base/time/microtasks.ts';
+import { detours, idleAndBusy } from './detours.ts';
+import { codeOf, type Fact, gate } from './stage.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 

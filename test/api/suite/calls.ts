@@ -5,10 +5,10 @@
  * After a write fails, `error.settle()` finds out whether it was applied ("done").
  */
 
-import type { CallOptions, Store } from '../../../src/api/store.js';
-import { isRaftError } from '../../../src/base/errors.js';
-import { errorFor } from '../../../src/lab/faults/early-end.js';
-import { all, codeOf, type Fact } from './stage.js';
+import type { CallOptions, Store } from '../../../src/api/store.ts';
+import { isRaftError } from '../../../src/base/errors.ts';
+import { errorFor } from '../../../src/lab/faults/early-end.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 const writes: readonly ((store: Store, options?: CallOptions) => Promise<unknown>)[] = [
   (store, options) => store.set('a', 1, options),

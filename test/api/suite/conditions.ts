@@ -2,9 +2,9 @@
  * Tests writes that depend on the current value: conditions, `cas` and `increment`. `../suite.ts`
  * runs these tests on every kind of store.
  */
-import { deletion } from '../../../src/api/basic-store.js';
-import type { SetOptions } from '../../../src/api/store.js';
-import { codeOf, type Fact } from './stage.js';
+import { deletion } from '../../../src/api/basic-store.ts';
+import type { SetOptions } from '../../../src/api/store.ts';
+import { codeOf, type Fact } from './stage.ts';
 
 export function testConditions(fact: Fact): void {
   fact(

@@ -2,8 +2,8 @@
  * Tests that the objects that a store passes to callbacks can be destructured. `../suite.ts` runs
  * these tests on every kind of store.
  */
-import { callDestructured, storeCalls } from '../../support/destructuring.js';
-import type { Fact } from './stage.js';
+import { callDestructured, storeCalls } from '../../support/destructuring.ts';
+import type { Fact } from './stage.ts';
 
 export function testDestructuring(fact: Fact): void {
   fact('every method of a transaction can be destructured', async (t, { store }) => {

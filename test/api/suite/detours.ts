@@ -6,8 +6,8 @@ import { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import DataLoader from 'dataloader';
 import pLimit from 'p-limit';
-import type { Store } from '../../../src/api/store.js';
-import type { Fact, Stage } from './stage.js';
+import type { Store } from '../../../src/api/store.ts';
+import type { Fact, Stage } from './stage.ts';
 
 export type Detour = (call: () => unknown) => Promise<unknown>;
 

@@ -3,9 +3,9 @@
  * the first to encounter its expired key, so it can't benefit from a deletion that another call has
  * triggered. `../suite.ts` runs these tests on every kind of store.
  */
-import type { Store } from '../../../src/api/store.js';
-import { sleep } from '../../../src/base/time/clock.js';
-import { all, type Fact, inShort, until } from './stage.js';
+import type { Store } from '../../../src/api/store.ts';
+import { sleep } from '../../../src/base/time/clock.ts';
+import { all, type Fact, inShort, until } from './stage.ts';
 
 /** Far below the two seconds for which etcd keeps even the shortest lease. */
 const ttlMs = 20;

@@ -2,7 +2,7 @@
  * Tests reading, renewing, keeping and removing a key's TTL, and also `has` and `deleteMany`.
  * `../suite.ts` runs these tests on every kind of store.
  */
-import { codeOf, type Fact, inShort } from './stage.js';
+import { codeOf, type Fact, inShort } from './stage.ts';
 
 const hourMs = 3_600_000;
 const hoursOf = async (store, key) => Math.round((await store.ttl(key)) / hourMs);

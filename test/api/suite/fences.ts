@@ -4,8 +4,8 @@
  */
 
 import { once } from 'node:events';
-import { outside } from '../../../src/api/call-context.js';
-import { all, codeOf, type Fact } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 const writes = [
   (locked) => locked.set('a', 2),

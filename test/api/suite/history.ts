@@ -2,8 +2,8 @@
  * Tests revisions, the store-wide counter of writes, and reads of past revisions. `../suite.ts`
  * runs these tests on every kind of store.
  */
-import type { ReadOptions, Store } from '../../../src/api/store.js';
-import { all, codeOf, type Fact, setAll } from './stage.js';
+import type { ReadOptions, Store } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact, setAll } from './stage.ts';
 
 /** The revision of the store. */
 async function now(store: Store): Promise<number> {

@@ -2,8 +2,8 @@
  * Tests which keys and values the store accepts, and that it returns them unchanged. `../suite.ts`
  * runs these tests on every kind of store.
  */
-import type { Key, Store, Value } from '../../../src/api/store.js';
-import { all, codeOf, type Fact } from './stage.js';
+import type { Key, Store, Value } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 const plainValues: readonly Value[] = [
   '',

@@ -2,7 +2,7 @@
  * Tests leases and TTLs, which delete keys when their owner stops or their time has passed.
  * `../suite.ts` runs these tests on every kind of store.
  */
-import { all, codeOf, type Fact, inShort, until } from './stage.js';
+import { all, codeOf, type Fact, inShort, until } from './stage.ts';
 
 export function testLeases(fact: Fact): void {
   fact('closing a lease deletes all of its keys in one revision', async (t, { store }) => {

@@ -3,9 +3,9 @@
  * leave nothing behind. `../suite.ts` runs these tests on every kind of store.
  */
 import { once } from 'node:events';
-import type { Lock, Store } from '../../../src/api/store.js';
-import { until } from '../../support/until.js';
-import { all, codeOf, type Fact, inShort } from './stage.js';
+import type { Lock, Store } from '../../../src/api/store.ts';
+import { until } from '../../support/until.ts';
+import { all, codeOf, type Fact, inShort } from './stage.ts';
 
 /** Resolves when a lock has `count` waiters. */
 async function haveQueued(store: Store, name: string, count: number): Promise<void> {

@@ -3,8 +3,8 @@
  * "no TTL", "add 1" or "delete", and `keepTtl` never creates a key. `../suite.ts` runs these tests on
  * every kind of store.
  */
-import { deletion } from '../../../src/index.js';
-import { all, type Fact } from './stage.js';
+import { deletion } from '../../../src/index.ts';
+import { all, type Fact } from './stage.ts';
 
 const code = 'RAFT_INVALID_OPTION';
 const hourMs = 3_600_000;

@@ -5,8 +5,8 @@
  * `hasMore` in the result means that keys remain under the prefix. The file also checks the range
  * of the `reserveBytes` option.
  */
-import type { Store } from '../../../src/api/store.js';
-import { all, codeOf, type Fact, inShort, until } from './stage.js';
+import type { Store } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact, inShort, until } from './stage.ts';
 
 const numbered = (count: number, prefix: string): [string, number][] =>
   Array.from({ length: count }, (_, at) => [prefix + String(at).padStart(4, '0'), at]);

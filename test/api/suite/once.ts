@@ -5,8 +5,8 @@
  * The store keeps each result in a hidden idempotency record. The optional `fingerprint` is a value
  * that identifies the request, and is compared instead of the write's arguments.
  */
-import { onceStart } from '../../../src/protocol/once-keys.js';
-import { all, codeOf, type Fact, inShort, until } from './stage.js';
+import { onceStart } from '../../../src/protocol/once-keys.ts';
+import { all, codeOf, type Fact, inShort, until } from './stage.ts';
 
 /** Each function makes one kind of write. Beforehand, `a` is 1 and `b` is 2. */
 const writes = {

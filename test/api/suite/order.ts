@@ -2,8 +2,8 @@
  * Tests that one client's writes to a key are applied in call order, even if it awaits none of
  * them. `../suite.ts` runs these tests on every kind of store.
  */
-import { Prng } from '../../../src/base/prng.js';
-import type { Fact } from './stage.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { Fact } from './stage.ts';
 
 /** Each returns a call, and a function that computes the key's new value from its old one. */
 const writes = [

@@ -2,8 +2,8 @@
  * Tests key ranges with every kind of prefix and bound. Ranges are sorted by bytes, and are read at
  * one revision. `../suite.ts` runs these tests on every kind of store.
  */
-import type { KeyRange, RangeOptions } from '../../../src/api/store.js';
-import { all, codeOf, type Fact } from './stage.js';
+import type { KeyRange, RangeOptions } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 /** In the order of their bytes. In UTF-16, the last two texts would be the other way round. */
 const texts = ['\0', '\0\0', 'a', 'a\0', 'a\0b', 'aa', 'a\u007f', 'aä', 'b', 'ä', '\uffff', '🎈'];

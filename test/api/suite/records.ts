@@ -3,11 +3,11 @@
  * `../suite.ts` runs these tests on every kind of store.
  */
 
-import { deletion } from '../../../src/api/basic-store.js';
-import { outside } from '../../../src/api/call-context.js';
-import { anyKey, asRecordKey, keyBytes } from '../../../src/api/key-range.js';
-import type { Key, KeyRange, Store, Transaction } from '../../../src/api/store.js';
-import { all, type Fact, inShort, type Stage, until } from './stage.js';
+import { deletion } from '../../../src/api/basic-store.ts';
+import { outside } from '../../../src/api/call-context.ts';
+import { anyKey, asRecordKey, keyBytes } from '../../../src/api/key-range.ts';
+import type { Key, KeyRange, Store, Transaction } from '../../../src/api/store.ts';
+import { all, type Fact, inShort, type Stage, until } from './stage.ts';
 
 /** Spelled out, because these prefixes are a stored format. */
 const prefixes = [

@@ -2,8 +2,8 @@
  * Tests that an application can reuse its arguments as soon as a call returns, and can modify any
  * result. `../suite.ts` runs these tests on every kind of store.
  */
-import { outside } from '../../../src/api/call-context.js';
-import { all, type Fact } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { all, type Fact } from './stage.ts';
 
 /** Each calls `reuse` right after the call that takes the key and the value. */
 const writes = {

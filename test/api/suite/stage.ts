@@ -3,9 +3,9 @@
  * test of the suite.
  */
 import type { ExecutionContext } from 'ava';
-import type { Key, RevisionChanges, Store, Value } from '../../../src/api/store.js';
-import { isRaftError } from '../../../src/base/errors.js';
-import type { Clock } from '../../../src/base/time/clock.js';
+import type { Key, RevisionChanges, Store, Value } from '../../../src/api/store.ts';
+import { isRaftError } from '../../../src/base/errors.ts';
+import type { Clock } from '../../../src/base/time/clock.ts';
 
 /** An optional feature. Tests that need it are omitted for stores that lack it. */
 export type Feature =

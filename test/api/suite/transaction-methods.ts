@@ -3,9 +3,9 @@
  * tests on every kind of store.
  */
 import * as fc from 'fast-check';
-import { outside } from '../../../src/api/call-context.js';
-import { propertySeed } from '../../support/seeds.js';
-import { all, codeOf, type Fact } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { propertySeed } from '../../support/seeds.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 const key = fc.constantFrom('k/a', 'k/b', 'k/b\0', 'k/c', 'k/d');
 const range = fc.constantFrom({ prefix: 'k/' }, { prefix: 'k/b' }, { gt: 'k/a', lte: 'k/c' });

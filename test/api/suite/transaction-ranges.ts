@@ -4,9 +4,9 @@
  * store.
  */
 
-import { outside } from '../../../src/api/call-context.js';
-import type { Store, Transaction } from '../../../src/api/store.js';
-import { all, codeOf, type Fact, gate, type Stage } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import type { Store, Transaction } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact, gate, type Stage } from './stage.ts';
 
 type Code = (tx: Transaction) => Promise<unknown>;
 type Interference = (other: Store) => Promise<unknown>;

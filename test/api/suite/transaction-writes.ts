@@ -4,9 +4,9 @@
  * store.
  */
 
-import { outside } from '../../../src/api/call-context.js';
-import type { Transaction } from '../../../src/api/store.js';
-import { codeOf, type Fact, gate } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import type { Transaction } from '../../../src/api/store.ts';
+import { codeOf, type Fact, gate } from './stage.ts';
 
 const hour = 3_600_000;
 

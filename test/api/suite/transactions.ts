@@ -4,10 +4,10 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { outside } from '../../../src/api/call-context.js';
-import type { Store, Transaction } from '../../../src/api/store.js';
-import type { RaftError } from '../../../src/base/errors.js';
-import { all, codeOf, type Fact } from './stage.js';
+import { outside } from '../../../src/api/call-context.ts';
+import type { Store, Transaction } from '../../../src/api/store.ts';
+import type { RaftError } from '../../../src/base/errors.ts';
+import { all, codeOf, type Fact } from './stage.ts';
 
 async function transfer(tx: Transaction, from: string, to: string): Promise<void> {
   const source = (await tx.get<number>(from)) ?? 0;

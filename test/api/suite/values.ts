@@ -4,8 +4,8 @@
  *
  * `once` is the option for an idempotency key, with which the store also keeps the call's result.
  */
-import { outline } from '../../protocol/values.js';
-import { type Fact, until } from './stage.js';
+import { outline } from '../../protocol/values.ts';
+import { type Fact, until } from './stage.ts';
 
 class User {
   id = 7;

@@ -2,8 +2,8 @@
  * Tests that watches deliver every change once, in order and in whole revisions, and can be
  * resumed. `../suite.ts` runs these tests on every kind of store.
  */
-import type { Change, RevisionChanges, Store } from '../../../src/api/store.js';
-import { all, codeOf, type Fact, inShort, setAll, until } from './stage.js';
+import type { Change, RevisionChanges, Store } from '../../../src/api/store.ts';
+import { all, codeOf, type Fact, inShort, setAll, until } from './stage.ts';
 
 /** Writes of all kinds from one client, in a random-looking order that is always the same. */
 async function writeMuch(store: Store, name: string, count: number): Promise<void> {

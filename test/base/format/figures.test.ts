@@ -2,9 +2,9 @@
  * Tests the formatting of numbers and tables in reports, and the summary statistics of a sample.
  */
 import test from 'ava';
-import * as figures from '../../../src/base/format/figures.js';
-import { spreadOf } from '../../../src/base/format/spread.js';
-import { alignedLines, markdownLines } from '../../../src/base/format/table.js';
+import * as figures from '../../../src/base/format/figures.ts';
+import { spreadOf } from '../../../src/base/format/spread.ts';
+import { alignedLines, markdownLines } from '../../../src/base/format/table.ts';
 
 const shown: readonly (readonly [found: string, expected: string])[] = [
   [figures.count(1_234_567.4), '1,234,567'],

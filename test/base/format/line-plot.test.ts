@@ -1,6 +1,6 @@
 /** Tests the SVG line plots that `drawLinePlot()` generates. */
 import test from 'ava';
-import { type Axis, drawLinePlot, type LinePlot } from '../../../src/base/format/plot/line-plot.js';
+import { type Axis, drawLinePlot, type LinePlot } from '../../../src/base/format/plot/line-plot.ts';
 
 const axis: Axis = { label: 'time', scale: 'linear', show: String };
 const draw = (plot: Partial<LinePlot>) =>

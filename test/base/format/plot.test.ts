@@ -1,16 +1,16 @@
 /** Tests the SVG plots of benchmark results: axis scales, labels, accessibility and escaping. */
 import test from 'ava';
-import { benchmark, type Result } from '../../../benchmarks/harness/benchmark.js';
-import { count, micros } from '../../../src/base/format/figures.js';
-import { escaped, markup } from '../../../src/base/format/markup.js';
+import { benchmark, type Result } from '../../../benchmarks/harness/benchmark.ts';
+import { count, micros } from '../../../src/base/format/figures.ts';
+import { escaped, markup } from '../../../src/base/format/markup.ts';
 import {
   drawPlot,
   type Plot,
   type PlotMark,
   plotFile,
   plotWidth,
-} from '../../../src/base/format/plot/plot.js';
-import { scaleOf } from '../../../src/base/format/plot/scale.js';
+} from '../../../src/base/format/plot/plot.ts';
+import { scaleOf } from '../../../src/base/format/plot/scale.ts';
 
 const exactly = (value: number): PlotMark => ({ median: value, min: value, max: value });
 

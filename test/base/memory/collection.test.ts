@@ -3,8 +3,8 @@
  * unused. It prefers to wait until the thread is idle.
  */
 import test from 'ava';
-import { Collector } from '../../../src/base/memory/collection.js';
-import { ManualClock } from '../../client/manual-clock.js';
+import { Collector } from '../../../src/base/memory/collection.ts';
+import { ManualClock } from '../../client/manual-clock.ts';
 
 const mib = 2 ** 20;
 

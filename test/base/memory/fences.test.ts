@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import * as fences from '../../../src/base/memory/fences.js';
+import * as fences from '../../../src/base/memory/fences.ts';
 
 /** Returns the names of the `Atomics` methods that `act` calls, in order. */
 function callsOf(act: () => unknown): string[] {

@@ -3,7 +3,7 @@
  * never change its value.
  */
 import test from 'ava';
-import { asInteger } from '../../../src/base/memory/integer.js';
+import { asInteger } from '../../../src/base/memory/integer.ts';
 
 test('asInteger() returns every number unchanged, including fractions and values beyond 32 bits', (t) => {
   const numbers = [0, 7, -7, 0.5, 2 ** 31 - 1, 2 ** 31, -(2 ** 31) - 1, 2 ** 53, Infinity, NaN];

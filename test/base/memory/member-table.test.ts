@@ -9,9 +9,9 @@ import {
   createMemberTable,
   MemberTable,
   publishMembership,
-} from '../../../src/base/memory/member-table.js';
-import { allocateFailures, FailureBoard } from '../../../src/client/routing/failure-board.js';
-import { Routing } from '../../../src/client/routing/routing.js';
+} from '../../../src/base/memory/member-table.ts';
+import { allocateFailures, FailureBoard } from '../../../src/client/routing/failure-board.ts';
+import { Routing } from '../../../src/client/routing/routing.ts';
 
 const n1 = { id: 'n1', actor: 11, slot: 0 };
 const n2 = { id: 'n2', actor: 12, slot: 1 };

@@ -1,6 +1,6 @@
 /** Tests `setBytes()`, which copies bytes into shared memory. */
 import test from 'ava';
-import { setBytes } from '../../../src/base/memory/shared-copy.js';
+import { setBytes } from '../../../src/base/memory/shared-copy.ts';
 
 const shared = (length: number) => new Uint8Array(new SharedArrayBuffer(length));
 

@@ -1,7 +1,7 @@
 /** Tests `EventHub`, the typed event emitter behind `on()`, `onAny()` and `once()`. */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
-import { EventHub } from '../../../src/base/runtime/events.js';
+import { EventHub } from '../../../src/base/runtime/events.ts';
 
 type Event =
   | { readonly kind: 'node-started'; readonly node: string }

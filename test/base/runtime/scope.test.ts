@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { currentScope, Scope } from '../../../src/base/runtime/scope.js';
+import { currentScope, Scope } from '../../../src/base/runtime/scope.ts';
 
 test("a scope reaches its callback but not its caller, and keeps the application's context", async (t) => {
   const request = new AsyncLocalStorage();

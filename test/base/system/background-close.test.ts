@@ -9,16 +9,16 @@ import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { tryOrUndefined } from '../../../src/base/errors.js';
-import { platform } from '../../../src/base/runtime/platform.js';
+import { tryOrUndefined } from '../../../src/base/errors.ts';
+import { platform } from '../../../src/base/runtime/platform.ts';
 import {
   backgroundCloses,
   closeInBackground,
   closeWaitingDescriptors,
-} from '../../../src/base/system/background-close.js';
-import { waitForFilesFreed } from '../../../src/replica/node/saving-limit.js';
-import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
-import { directoryOf } from '../../support/directory.js';
+} from '../../../src/base/system/background-close.ts';
+import { waitForFilesFreed } from '../../../src/replica/node/saving-limit.ts';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 /** Opens this file many times. `stillOpen` lists the descriptors that have not been closed. */
 function openMany() {

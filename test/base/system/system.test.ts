@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { nodeSystem } from '../../../src/base/system/node-system.js';
-import type { Connection, System } from '../../../src/base/system/system.js';
-import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { SimulatedKernel } from '../../lab/sim/system/kernel.js';
-import { directoryOf } from '../../support/directory.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { nodeSystem } from '../../../src/base/system/node-system.ts';
+import type { Connection, System } from '../../../src/base/system/system.ts';
+import { VirtualTime } from '../../../src/lab/sim/virtual-time.ts';
+import { SimulatedKernel } from '../../lab/sim/system/kernel.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 type Case = (t: ExecutionContext, system: System, folder: string) => Promise<void>;
 

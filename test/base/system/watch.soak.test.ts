@@ -6,8 +6,8 @@ import { EventEmitter, once } from 'node:events';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeSystem } from '../../../src/base/system/node-system.js';
-import { directoryOf } from '../../support/directory.js';
+import { nodeSystem } from '../../../src/base/system/node-system.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 test('a file watcher detects that an ancestor directory of its file was moved', async (t) => {
   const disk = join(directoryOf(t), 'disk');

@@ -5,7 +5,7 @@
 import { getEventListeners } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { sleep, systemClock } from '../../../src/base/time/clock.js';
+import { sleep, systemClock } from '../../../src/base/time/clock.ts';
 
 function fireAfter(delayMs: number): Promise<number> {
   const start = systemClock.nowMs();

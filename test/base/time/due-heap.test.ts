@@ -3,7 +3,7 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { type Due, DueHeap } from '../../../src/base/time/due-heap.js';
+import { type Due, DueHeap } from '../../../src/base/time/due-heap.ts';
 
 type Command = { push: number } | 'pop' | { keepBelow: number };
 

@@ -1,6 +1,6 @@
 /** Tests that `microtasksDrained` outlasts every promise chain, wherever it is called from. */
 import test from 'ava';
-import { microtasksDrained } from '../../../src/base/time/microtasks.js';
+import { microtasksDrained } from '../../../src/base/time/microtasks.ts';
 
 /** Starts a wait and a long promise chain, and resolves to whether the chain ended first. */
 async function outlastsChain() {

@@ -4,7 +4,7 @@
  * whether the monotonic clock is shared by the whole machine.
  */
 import test from 'ava';
-import { momentOf, monotonicMs, timeOf } from '../../../src/base/time/thread-time.js';
+import { momentOf, monotonicMs, timeOf } from '../../../src/base/time/thread-time.ts';
 
 test('a timestamp from Node.js keeps its monotonic time, regardless of its wall-clock time', (t) => {
   const [atMs, , isOfMachineClock] = momentOf(monotonicMs());

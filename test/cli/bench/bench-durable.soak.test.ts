@@ -5,9 +5,9 @@
  */
 import { readdirSync } from 'node:fs';
 import test from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { balsa, lineWith, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { directoryOf } from '../../support/directory.ts';
+import { balsa, lineWith, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 test.serial(
   'bench --data-dir reports the file system and its sync latency, and leaves no files behind',

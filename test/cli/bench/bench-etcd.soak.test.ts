@@ -18,9 +18,9 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { h2loadVersion } from '../../../benchmarks/harness/etcd/h2load.js';
-import { isInstalled as isOnPath } from '../../etcd/installed.js';
-import { balsa, type Ended, lineWith, type Running, start } from '../balsa.js';
+import { h2loadVersion } from '../../../benchmarks/harness/etcd/h2load.ts';
+import { isInstalled as isOnPath } from '../../etcd/installed.ts';
+import { balsa, type Ended, lineWith, type Running, start } from '../balsa.ts';
 
 const hasBoth = isOnPath('etcd') && isOnPath('h2load');
 const isInstalled = hasBoth && process.platform === 'linux';

@@ -5,13 +5,13 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Piscina } from 'piscina';
-import { benchmarks, commandOf } from '../../../benchmarks/catalogue.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa, type Ended } from '../balsa.js';
-import { forgetFirstKeys } from '../fixtures/forgetful.js';
-import { balsaHere } from '../in-process.js';
-import { checkFigures, missing } from './figures.js';
+import { benchmarks, commandOf } from '../../../benchmarks/catalogue.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa, type Ended } from '../balsa.ts';
+import { forgetFirstKeys } from '../fixtures/forgetful.ts';
+import { balsaHere } from '../in-process.ts';
+import { checkFigures, missing } from './figures.ts';
 
 const bench = (...words: readonly string[]): Promise<Ended> => balsaHere(['bench', ...words]);
 

@@ -6,10 +6,10 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { cache } from '../../../benchmarks/cache.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsa } from '../balsa.js';
-import { checkFigures } from './figures.js';
+import { cache } from '../../../benchmarks/cache.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsa } from '../balsa.ts';
+import { checkFigures } from './figures.ts';
 
 test.serial(
   'without Redis, bench cache reports all of its own figures and marks Redis as not installed',

@@ -1,7 +1,7 @@
 /** Assertions that apply to the JSON result of every benchmark. */
 import type { ExecutionContext } from 'ava';
-import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
-import type { Ended } from '../balsa.js';
+import type { Benchmark } from '../../../benchmarks/harness/benchmark.ts';
+import type { Ended } from '../balsa.ts';
 
 export function missing(names: string, part: object): string[] {
   return names.split(' ').filter((name) => !(name in part));

@@ -1,8 +1,8 @@
 /**
  * Tests that the failure and recovery benchmarks support the network flags of plain `balsa bench`.
  */
-import { soak, test } from '../../support/soak.js';
-import { balsaHere } from '../in-process.js';
+import { soak, test } from '../../support/soak.ts';
+import { balsaHere } from '../in-process.ts';
 
 const bench = (flags: string) => balsaHere(`bench ${flags} --json`.split(' '));
 

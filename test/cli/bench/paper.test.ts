@@ -4,12 +4,12 @@
  * measures the time until a new one is elected, for several ranges of the election timeout.
  */
 import test from 'ava';
-import type { ExperimentContext } from '../../../src/cli/report/chapter.js';
-import { cumulative, distributionPlot } from '../../../src/cli/report/paper/distributions.js';
-import { findingsOf } from '../../../src/cli/report/paper/findings.js';
-import { paper } from '../../../src/cli/report/paper/paper.js';
-import { fitSummary, quantileTable } from '../../../src/cli/report/paper/quantiles.js';
-import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
+import type { ExperimentContext } from '../../../src/cli/report/chapter.ts';
+import { cumulative, distributionPlot } from '../../../src/cli/report/paper/distributions.ts';
+import { findingsOf } from '../../../src/cli/report/paper/findings.ts';
+import { paper } from '../../../src/cli/report/paper/paper.ts';
+import { fitSummary, quantileTable } from '../../../src/cli/report/paper/quantiles.ts';
+import { planSeries } from '../../../src/lab/sim/elections/figure-16.ts';
 
 function laboratory(signal = new AbortController().signal): ExperimentContext {
   const effort = { virtualTrials: 8 } as ExperimentContext['effort'];

@@ -4,16 +4,16 @@
  * run ends before the cluster recovers, its downtime is only a lower bound.
  */
 import test from 'ava';
-import { aggregateRuns } from '../../../benchmarks/cluster/aggregated-runs.js';
-import { notesOf } from '../../../benchmarks/cluster/notes.js';
-import { type PointOptions, pointOf } from '../../../benchmarks/cluster/point.js';
-import type { RunResult } from '../../../benchmarks/cluster/run.js';
-import { flagAxis } from '../../../src/cli/commands/bench/sweep/axes.js';
-import { downtimeCharts } from '../../../src/cli/commands/bench/sweep/downtime-plot.js';
-import { sweepCharts } from '../../../src/cli/commands/bench/sweep/plots.js';
-import type { SweepResult } from '../../../src/cli/commands/bench/sweep/sweep-result.js';
-import { csvText, pointsTables } from '../../../src/cli/commands/bench/sweep/tables.js';
-import { balsaHere } from '../in-process.js';
+import { aggregateRuns } from '../../../benchmarks/cluster/aggregated-runs.ts';
+import { notesOf } from '../../../benchmarks/cluster/notes.ts';
+import { type PointOptions, pointOf } from '../../../benchmarks/cluster/point.ts';
+import type { RunResult } from '../../../benchmarks/cluster/run.ts';
+import { flagAxis } from '../../../src/cli/commands/bench/sweep/axes.ts';
+import { downtimeCharts } from '../../../src/cli/commands/bench/sweep/downtime-plot.ts';
+import { sweepCharts } from '../../../src/cli/commands/bench/sweep/plots.ts';
+import type { SweepResult } from '../../../src/cli/commands/bench/sweep/sweep-result.ts';
+import { csvText, pointsTables } from '../../../src/cli/commands/bench/sweep/tables.ts';
+import { balsaHere } from '../in-process.ts';
 
 const latency = (p50: number) => ({ p50, p90: p50, p99: 2 * p50, p999: 2 * p50, max: 2 * p50 });
 

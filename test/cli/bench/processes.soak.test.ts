@@ -5,12 +5,12 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { Participant } from '../../../benchmarks/jobs/participant.js';
-import { processes } from '../../../benchmarks/processes.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
-import { balsa, start } from '../balsa.js';
-import { checkFigures } from './figures.js';
+import { Participant } from '../../../benchmarks/jobs/participant.ts';
+import { processes } from '../../../benchmarks/processes.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
+import { balsa, start } from '../balsa.ts';
+import { checkFigures } from './figures.ts';
 
 const tiny = ['bench', 'processes', ...processes.tiny.split(' ')];
 

@@ -4,10 +4,10 @@
  */
 import { readdirSync } from 'node:fs';
 import test from 'ava';
-import { queue } from '../../../benchmarks/queue.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsa } from '../balsa.js';
-import { checkFigures } from './figures.js';
+import { queue } from '../../../benchmarks/queue.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsa } from '../balsa.ts';
+import { checkFigures } from './figures.ts';
 
 test.serial(
   'without BullMQ, bench queue reports all of its own figures and marks BullMQ as not installed',

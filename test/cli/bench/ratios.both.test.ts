@@ -5,14 +5,14 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { runJob } from '../../../benchmarks/harness/job-process.js';
-import { ratios } from '../../../benchmarks/ratios.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsa, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
-import { checkFigures } from './figures.js';
+import { runJob } from '../../../benchmarks/harness/job-process.ts';
+import { ratios } from '../../../benchmarks/ratios.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsa, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
+import { checkFigures } from './figures.ts';
 
 const tiny = ['bench', 'ratios', ...ratios.tiny.split(' ')];
 const manifest = { name: 'balsa', version: '9.9.9', exports: { '.': { default: './index.mjs' } } };

@@ -5,11 +5,11 @@
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { needing } from '../../support/slow.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { directoryOf } from '../../support/directory.ts';
+import { needing } from '../../support/slow.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 const etcdFile = process.env['PATH']
   ?.split(':')

@@ -5,15 +5,15 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import type { RaftError } from '../../../src/base/errors.js';
-import { markup } from '../../../src/base/format/markup.js';
-import type { Chapter } from '../../../src/cli/report/chapter.js';
-import { documentOf } from '../../../src/cli/report/document.js';
-import { writePdf } from '../../../src/cli/report/pdf.js';
-import { createOutput } from '../../../src/cli/terminal/terminal.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { balsaHere } from '../in-process.js';
+import type { RaftError } from '../../../src/base/errors.ts';
+import { markup } from '../../../src/base/format/markup.ts';
+import type { Chapter } from '../../../src/cli/report/chapter.ts';
+import { documentOf } from '../../../src/cli/report/document.ts';
+import { writePdf } from '../../../src/cli/report/pdf.ts';
+import { createOutput } from '../../../src/cli/terminal/terminal.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsaHere } from '../in-process.ts';
 
 /** Calls `writePdf()` with this shell script in place of the browser. */
 async function printWith(t: ExecutionContext, script: string | undefined, signal?: AbortSignal) {

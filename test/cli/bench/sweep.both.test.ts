@@ -8,15 +8,15 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { requestTimeoutOf } from '../../../benchmarks/cluster/cluster-options.js';
-import { pointOf } from '../../../benchmarks/cluster/point.js';
-import { checkPoints } from '../../../benchmarks/cluster/point-checks.js';
-import { measurePoint } from '../../../benchmarks/cluster/sweep.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa, lineWith, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { requestTimeoutOf } from '../../../benchmarks/cluster/cluster-options.ts';
+import { pointOf } from '../../../benchmarks/cluster/point.ts';
+import { checkPoints } from '../../../benchmarks/cluster/point-checks.ts';
+import { measurePoint } from '../../../benchmarks/cluster/sweep.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa, lineWith, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 const small = '--seconds 0.1 --warmup 0 --keys 10 --outstanding 4 --threads 0 --no-baseline --json';
 

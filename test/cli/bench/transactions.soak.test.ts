@@ -5,10 +5,10 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { transactions } from '../../../benchmarks/transactions.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsa } from '../balsa.js';
-import { checkFigures } from './figures.js';
+import { transactions } from '../../../benchmarks/transactions.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsa } from '../balsa.ts';
+import { checkFigures } from './figures.ts';
 
 const tiny = ['bench', 'transactions', ...transactions.tiny.split(' '), '--json'];
 

@@ -5,12 +5,12 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Prng } from '../../../src/base/prng.js';
-import { directoryOf } from '../../support/directory.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak, test } from '../../support/soak.js';
-import { balsa } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak, test } from '../../support/soak.ts';
+import { balsa } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 function wordsOf(flags: string): string[] {
   const defaults = ['--seconds 0.5', '--outstanding 1', '--keys 10', '--runs 1', '--seed 1'];

@@ -5,11 +5,11 @@
  */
 import { mkdir, readdir, readFile, watch } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runCommandLine } from '../../../src/cli/command-line.js';
-import { type TemporaryFolder, temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa, start } from '../balsa.js';
-import { inProcess } from '../in-process.js';
+import { runCommandLine } from '../../../src/cli/command-line.ts';
+import { type TemporaryFolder, temporaryFolder } from '../../lab/chistributed/transcript.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa, start } from '../balsa.ts';
+import { inProcess } from '../in-process.ts';
 
 async function folderOf(files: Readonly<Record<string, string>>): Promise<TemporaryFolder> {
   const folder = await temporaryFolder();

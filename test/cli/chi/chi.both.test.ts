@@ -7,12 +7,12 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runChistributed } from '../../../src/cli/chi/chistributed-program.js';
-import { runCommandLine } from '../../../src/cli/command-line.js';
-import { temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa, type Ended, start } from '../balsa.js';
-import { inProcess } from '../in-process.js';
+import { runChistributed } from '../../../src/cli/chi/chistributed-program.ts';
+import { runCommandLine } from '../../../src/cli/command-line.ts';
+import { temporaryFolder } from '../../lab/chistributed/transcript.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa, type Ended, start } from '../balsa.ts';
+import { inProcess } from '../in-process.ts';
 
 /** This file runs from dist/test/cli. */
 const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));

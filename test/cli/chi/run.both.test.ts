@@ -4,8 +4,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { soak, test } from '../../support/soak.js';
-import { balsa } from '../balsa.js';
+import { soak, test } from '../../support/soak.ts';
+import { balsa } from '../balsa.ts';
 
 /** This file runs from dist/test/cli. */
 const folder = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));

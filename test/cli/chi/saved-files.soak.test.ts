@@ -8,10 +8,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { savings } from '../../lab/text/saved.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsa } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { savings } from '../../lab/text/saved.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsa } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 function folderWith(t: ExecutionContext, files: Readonly<Record<string, string | Buffer>>): string {
   const folder = directoryOf(t);

@@ -4,10 +4,10 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
-import { temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
-import { pathOf } from '../balsa.js';
+import { temporaryFolder } from '../../lab/chistributed/transcript.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
+import { pathOf } from '../balsa.ts';
 
 /** Simulates a user at a terminal, who types keys and waits for output. */
 class Person {

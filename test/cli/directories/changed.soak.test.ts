@@ -2,11 +2,11 @@
 import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsaHere } from '../in-process.js';
+import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsaHere } from '../in-process.ts';
 
 const timeout = ['--timeout-ms', '60000'];
 

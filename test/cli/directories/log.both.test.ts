@@ -2,10 +2,10 @@
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { damageLog, directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { balsaHere } from '../in-process.js';
+import { createCluster } from '../../../src/index.ts';
+import { damageLog, directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsaHere } from '../in-process.ts';
 
 /** The directory of a cluster that has run and is closed. */
 async function closedCluster(t: ExecutionContext, writes = 20): Promise<string> {

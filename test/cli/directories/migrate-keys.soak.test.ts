@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
-import { openStore } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsaHere } from '../in-process.js';
+import { openStore } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsaHere } from '../in-process.ts';
 
 for (const [what, key] of [
   ['the empty key', ''],

@@ -9,8 +9,8 @@ import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import test from 'ava';
-import type { NodeArguments } from '../../../src/cli/chi/node-arguments.js';
-import { openNodeDirectory } from '../../../src/cli/chi/node-directory.js';
+import type { NodeArguments } from '../../../src/cli/chi/node-arguments.ts';
+import { openNodeDirectory } from '../../../src/cli/chi/node-directory.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'balsa-'));
 process.env['TMPDIR'] = home;

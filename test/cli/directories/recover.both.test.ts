@@ -6,12 +6,12 @@
  */
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createCluster } from '../../../src/index.js';
-import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import type { Ended } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { createCluster } from '../../../src/index.ts';
+import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import type { Ended } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 const accept = '--accept-data-loss';
 

@@ -16,12 +16,12 @@ import {
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsaHere } from '../in-process.js';
+import { createCluster } from '../../../src/index.ts';
+import { lockDirectories } from '../../../src/storage/directory/directory-lock.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsaHere } from '../in-process.ts';
 
 /** Creates a closed cluster that contains the key `k`, and a path for a backup next to it. */
 async function closedCluster(

@@ -5,16 +5,16 @@
  * verified.
  */
 
-import { asRecordKey } from '../../../src/api/key-range.js';
-import { Prng } from '../../../src/base/prng.js';
+import { asRecordKey } from '../../../src/api/key-range.ts';
+import { Prng } from '../../../src/base/prng.ts';
 import {
   type CopyOptions,
   copyStore,
   totalsOf,
-} from '../../../src/cli/commands/migrate/store-copy.js';
-import { type Cluster, createCluster, onceRange } from '../../../src/index.js';
-import { soak, test } from '../../support/soak.js';
-import { allKeys } from '../../support/whole-store.js';
+} from '../../../src/cli/commands/migrate/store-copy.ts';
+import { type Cluster, createCluster, onceRange } from '../../../src/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { allKeys } from '../../support/whole-store.ts';
 
 const quiet = { signal: new AbortController().signal, reportProgress: () => undefined };
 

@@ -6,17 +6,17 @@
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MembershipChanges } from '../../../src/cli/commands/chaos/chaos-changes.js';
-import { readFaultsAndLeaders } from '../../../src/cli/fault-list.js';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { readHistory } from '../../../src/lab/check/history.js';
-import type { ChangeFault } from '../../../src/lab/faults/change.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsa, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { MembershipChanges } from '../../../src/cli/commands/chaos/chaos-changes.ts';
+import { readFaultsAndLeaders } from '../../../src/cli/fault-list.ts';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { readHistory } from '../../../src/lab/check/history.ts';
+import type { ChangeFault } from '../../../src/lab/faults/change.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsa, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'balsa-chaos-'));

@@ -11,13 +11,13 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { Prng } from '../../../src/base/prng.js';
-import { formatEvent, type HistoryEvent } from '../../../src/lab/check/event.js';
-import { Recorder } from '../../lab/check/recorder.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa, lineWith, pathOf, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { formatEvent, type HistoryEvent } from '../../../src/lab/check/event.ts';
+import { Recorder } from '../../lab/check/recorder.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa, lineWith, pathOf, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 const text = (events: readonly HistoryEvent[]): string =>
   events.map((event) => `${formatEvent(event)}\n`).join('');

@@ -4,10 +4,10 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { ask } from '../../lab/live/request.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsa, lineWith, start } from '../balsa.js';
+import { ask } from '../../lab/live/request.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsa, lineWith, start } from '../balsa.ts';
 
 for (const words of [
   ['dashboard', '--nodes', '1'],

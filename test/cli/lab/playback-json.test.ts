@@ -1,9 +1,9 @@
 /** Tests the JSON report of `balsa sim playback`, which replays a cluster's recorded inputs. */
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsaHere } from '../in-process.js';
+import { createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsaHere } from '../in-process.ts';
 
 test.serial(
   'sim playback --json counts the input logs, and reports no divergence from the recording @slow',

@@ -6,9 +6,9 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { soak, test } from '../../support/soak.js';
-import { balsa } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { soak, test } from '../../support/soak.ts';
+import { balsa } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 test('balsa sim runs the given seeds in parallel, and reports its speed and verdict', async (t) => {
   const { exitCode, stdout } = await balsa(['sim', '--seeds', '3..4', '--parallel', '2']);

@@ -6,15 +6,15 @@
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { Hotkeys, orderOf } from '../../../src/cli/commands/top/hotkeys.js';
-import { NodePrompt } from '../../../src/cli/commands/top/node-prompt.js';
-import { TopView } from '../../../src/cli/commands/top/top-view.js';
-import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.js';
-import { createOutput } from '../../../src/cli/terminal/terminal.js';
-import type { Order } from '../../../src/lab/recording/live.js';
-import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
-import { replacement } from '../../lab/recording/replacement.js';
-import { balsaHere } from '../in-process.js';
+import { Hotkeys, orderOf } from '../../../src/cli/commands/top/hotkeys.ts';
+import { NodePrompt } from '../../../src/cli/commands/top/node-prompt.ts';
+import { TopView } from '../../../src/cli/commands/top/top-view.ts';
+import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.ts';
+import { createOutput } from '../../../src/cli/terminal/terminal.ts';
+import type { Order } from '../../../src/lab/recording/live.ts';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.ts';
+import { replacement } from '../../lab/recording/replacement.ts';
+import { balsaHere } from '../in-process.ts';
 
 const { colours } = createOutput({ write: () => {} }, {});
 const size = { columns: 80, rows: 24 };

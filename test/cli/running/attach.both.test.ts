@@ -6,17 +6,17 @@
  */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
-import { openStore } from '../../../src/index.js';
-import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
-import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
-import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
-import { ask, begin, pathOf } from '../../lab/live/request.js';
-import { type StoreClient, storeClient } from '../../lab/live/store-client.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { lineWith, type Running, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
-import { kill, placeOf, runningCluster, startProgram, startSharing } from './running.js';
+import { openStore } from '../../../src/index.ts';
+import type { Order, OrderResult } from '../../../src/lab/recording/live.ts';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.ts';
+import { Projector, type Scene } from '../../../src/lab/recording/scene.ts';
+import { ask, begin, pathOf } from '../../lab/live/request.ts';
+import { type StoreClient, storeClient } from '../../lab/live/store-client.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { lineWith, type Running, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
+import { kill, placeOf, runningCluster, startProgram, startSharing } from './running.ts';
 
 interface Page {
   readonly running: Running;

@@ -4,13 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { exportRunning } from '../../../src/cli/running-export.js';
-import { type Operator, openAsOperator } from '../../../src/cluster/shared/operator.js';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { soak } from '../../support/soak.js';
-import { balsa, type Ended } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
-import { patient, placeOf, runningCluster, startProgram } from './running.js';
+import { exportRunning } from '../../../src/cli/running-export.ts';
+import { type Operator, openAsOperator } from '../../../src/cluster/shared/operator.ts';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { soak } from '../../support/soak.ts';
+import { balsa, type Ended } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
+import { patient, placeOf, runningCluster, startProgram } from './running.ts';
 
 const limit = { timeoutMs: 60_000, signal: new AbortController().signal };
 

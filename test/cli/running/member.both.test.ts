@@ -5,18 +5,18 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { startParts } from '../../../src/cluster/opening.js';
-import { carryOutChange } from '../../../src/cluster/operators/operator-change.js';
-import { resolveOptions } from '../../../src/cluster/options.js';
-import { openAsOperator } from '../../../src/cluster/shared/operator.js';
-import { createCluster } from '../../../src/index.js';
-import { changeMembers } from '../../../src/sharing/socket/operator-messages.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import type { Ended } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
-import { codesOf, patient, placeOf, runningCluster, startProgram, statusOf } from './running.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { startParts } from '../../../src/cluster/opening.ts';
+import { carryOutChange } from '../../../src/cluster/operators/operator-change.ts';
+import { resolveOptions } from '../../../src/cluster/options.ts';
+import { openAsOperator } from '../../../src/cluster/shared/operator.ts';
+import { createCluster } from '../../../src/index.ts';
+import { changeMembers } from '../../../src/sharing/socket/operator-messages.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import type { Ended } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
+import { codesOf, patient, placeOf, runningCluster, startProgram, statusOf } from './running.ts';
 
 function memberOf(dataDir: string): (...words: string[]) => Promise<Ended> {
   return (...words) => balsaHere(['member', ...words, '--data-dir', dataDir, ...patient]);

@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import type { Health } from '../../../src/cli/commands/status/health.js';
-import type { Cluster, ClusterOptions } from '../../../src/index.js';
-import { steadyCluster } from '../../lab/live/steady-cluster.js';
-import { directoryOf } from '../../support/directory.js';
-import { balsaHere } from '../in-process.js';
+import type { Health } from '../../../src/cli/commands/status/health.ts';
+import type { Cluster, ClusterOptions } from '../../../src/index.ts';
+import { steadyCluster } from '../../lab/live/steady-cluster.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { balsaHere } from '../in-process.ts';
 
 /** A timeout flag that is generous even on a busy machine. */
 export const patient: readonly string[] = ['--timeout-ms', '60000'];

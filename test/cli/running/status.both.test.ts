@@ -4,12 +4,12 @@
  */
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isRaftError } from '../../../src/base/errors.js';
-import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
-import { damageLog } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsaHere } from '../in-process.js';
+import { isRaftError } from '../../../src/base/errors.ts';
+import { lockDirectories } from '../../../src/storage/directory/directory-lock.ts';
+import { damageLog } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsaHere } from '../in-process.ts';
 import {
   codesOf,
   kill,
@@ -18,7 +18,7 @@ import {
   runningCluster,
   startProgram,
   statusOf,
-} from './running.js';
+} from './running.ts';
 
 const sound = { n1: null, n2: null, n3: null };
 

@@ -9,13 +9,13 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { openStore } from '../../../src/index.js';
-import { storeClient } from '../../lab/live/store-client.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { lineWith, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
-import { kill, patient, placeOf, statusOf } from './running.js';
+import { openStore } from '../../../src/index.ts';
+import { storeClient } from '../../lab/live/store-client.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { lineWith, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
+import { kill, patient, placeOf, statusOf } from './running.ts';
 
 const causes = [
   ['close', 'deployment'],

@@ -2,13 +2,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openStore, type Store } from '../../../src/index.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { balsaHere } from '../in-process.js';
-import { closedPlace, newPlace, patient } from './stores.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openStore, type Store } from '../../../src/index.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsaHere } from '../in-process.ts';
+import { closedPlace, newPlace, patient } from './stores.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const odd = 'a/\u001b[2J';

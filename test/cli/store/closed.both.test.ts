@@ -10,12 +10,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
-import { directoryOf } from '../../support/directory.js';
-import { needing } from '../../support/slow.js';
-import { soak, test } from '../../support/soak.js';
-import { balsa, lineWith, start } from '../balsa.js';
-import { closedPlace, placeAt } from './stores.js';
+import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { needing } from '../../support/slow.ts';
+import { soak, test } from '../../support/soak.ts';
+import { balsa, lineWith, start } from '../balsa.ts';
+import { closedPlace, placeAt } from './stores.ts';
 
 const pileMachine = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
 const commands = [['get', 'a'], ['set', 'a', '1'], ['delete', 'a'], ['keys'], ['watch']] as const;

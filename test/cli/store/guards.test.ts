@@ -5,10 +5,10 @@
 
 import { Readable } from 'node:stream';
 import test from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { allKeys, countAll } from '../../support/whole-store.js';
-import { newPlace } from './stores.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { allKeys, countAll } from '../../support/whole-store.ts';
+import { newPlace } from './stores.ts';
 
 test.serial('balsa set keeps a TTL or lease, unless a flag changes it @slow', async (t) => {
   const place = newPlace(t);

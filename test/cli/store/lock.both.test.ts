@@ -5,10 +5,10 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsa, lineWith, start } from '../balsa.js';
-import { closedPlace, newPlace } from './stores.js';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsa, lineWith, start } from '../balsa.ts';
+import { closedPlace, newPlace } from './stores.ts';
 
 const shell = (script: string): string[] => ['--', 'sh', '-c', script];
 

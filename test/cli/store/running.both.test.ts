@@ -3,15 +3,15 @@
  * tests cover `balsa status` on a full store, and `balsa migrate` under load.
  */
 import { join } from 'node:path';
-import { warnIfOutcomeUnknown } from '../../../src/cli/commands/store/write-outcome.js';
-import { createOutput } from '../../../src/cli/terminal/terminal.js';
-import { createCluster, onceRange, RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { balsa, lineWith, start } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
-import { closedPlace, newPlace } from './stores.js';
+import { warnIfOutcomeUnknown } from '../../../src/cli/commands/store/write-outcome.ts';
+import { createOutput } from '../../../src/cli/terminal/terminal.ts';
+import { createCluster, onceRange, RaftError } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { balsa, lineWith, start } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
+import { closedPlace, newPlace } from './stores.ts';
 
 test.serial('get, set, keys, watch and delete work while the application is running', async (t) => {
   const place = newPlace(t);

@@ -1,10 +1,10 @@
 /** Creates data directories for the CLI tests, and runs commands on them. */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import type { Ended } from '../balsa.js';
-import { balsaHere } from '../in-process.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import type { Ended } from '../balsa.ts';
+import { balsaHere } from '../in-process.ts';
 
 /** A timeout flag that is generous even on a busy machine. */
 export const patient: readonly string[] = ['--timeout-ms', '60000'];

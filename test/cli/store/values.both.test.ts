@@ -5,11 +5,11 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { type CodecName, codecs } from '../../../src/api/codec.js';
-import { formatKey, parseKey } from '../../../src/cli/commands/store/key-argument.js';
-import { encodeInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
-import { jsonOfStored } from '../../../src/lab/values/value-json.js';
-import { soak } from '../../support/soak.js';
+import { type CodecName, codecs } from '../../../src/api/codec.ts';
+import { formatKey, parseKey } from '../../../src/cli/commands/store/key-argument.ts';
+import { encodeInput, type ValueInput } from '../../../src/cli/commands/store/value-input.ts';
+import { jsonOfStored } from '../../../src/lab/values/value-json.ts';
+import { soak } from '../../support/soak.ts';
 
 const printed = (value: unknown): string => jsonOfStored(codecs.balsa.encode(value), 'balsa');
 

@@ -6,14 +6,14 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { tryOrUndefined } from '../../../src/base/errors.js';
-import { windowsCommand } from '../../../src/cli/commands/store/windows-command.js';
-import { runOnWindows } from '../../../src/cli/commands/store/windows-job.js';
-import { interruptSelf } from '../../../src/cli/terminal/interruption.js';
-import { directoryOf } from '../../support/directory.js';
-import { pretend } from '../../support/pretence.js';
-import { needing } from '../../support/slow.js';
-import { until } from '../../support/until.js';
+import { tryOrUndefined } from '../../../src/base/errors.ts';
+import { windowsCommand } from '../../../src/cli/commands/store/windows-command.ts';
+import { runOnWindows } from '../../../src/cli/commands/store/windows-job.ts';
+import { interruptSelf } from '../../../src/cli/terminal/interruption.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { pretend } from '../../support/pretence.ts';
+import { needing } from '../../support/slow.ts';
+import { until } from '../../support/until.ts';
 
 function setVariables(t: ExecutionContext, variables: Record<string, string>): void {
   for (const [name, value] of Object.entries(variables)) {

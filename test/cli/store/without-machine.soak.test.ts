@@ -11,8 +11,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { closedPlace, newPlace } from './stores.js';
+import { directoryOf } from '../../support/directory.ts';
+import { closedPlace, newPlace } from './stores.ts';
 
 const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
 const index = new URL('../../../src/index.js', import.meta.url);

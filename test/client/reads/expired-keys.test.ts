@@ -7,11 +7,11 @@
  * 'lease'`) is served by the leader without contacting the followers.
  */
 import test from 'ava';
-import type { ReadOptions } from '../../../src/api/store.js';
-import type { Client } from '../../../src/client/client.js';
-import type { SimNode } from '../../../src/lab/sim/node.js';
-import { listOf } from '../../../src/lab/sim/programs/program.js';
-import { Simulated, usualOptions } from '../simulated.js';
+import type { ReadOptions } from '../../../src/api/store.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { SimNode } from '../../../src/lab/sim/node.ts';
+import { listOf } from '../../../src/lab/sim/programs/program.ts';
+import { Simulated, usualOptions } from '../simulated.ts';
 
 const ttlMs = 203;
 /** Deadlines are rounded up to whole ms. */

@@ -5,8 +5,8 @@
  */
 
 import test from 'ava';
-import { outside } from '../../../src/api/call-context.js';
-import { kibi, mebi, Simulated } from '../simulated.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { kibi, mebi, Simulated } from '../simulated.ts';
 
 const short = { historyBytes: 16 * kibi, historyBytesMax: mebi };
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -2,8 +2,8 @@
  * Tests reads whose responses are too large for a node to produce in one step, and so arrive in
  * parts. The client `writer` reads only by message, never from shared memory.
  */
-import { soak, test } from '../../support/soak.js';
-import { kibi, Simulated } from '../simulated.js';
+import { soak, test } from '../../support/soak.ts';
+import { kibi, Simulated } from '../simulated.ts';
 
 const keys = Array.from({ length: 60 }, (_, at) => `key/${'x'.repeat(at % 7)}${at}`);
 const textOf = (key: string): string => key.padEnd(2_000);

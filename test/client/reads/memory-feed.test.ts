@@ -7,15 +7,15 @@
  * Otherwise the leader is unreadable, and the client must send a message instead.
  */
 import test, { type ExecutionContext } from 'ava';
-import { MemoryFeed } from '../../../src/client/reads/memory-feed.js';
-import { StoreMemories } from '../../../src/cluster/store-memories.js';
-import { viewOf } from '../../../src/protocol/bytes.js';
-import { decodeValue } from '../../../src/protocol/value.js';
-import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.js';
-import { isUnreadable, StoreReader } from '../../../src/state-machine/reader.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, set } from '../../protocol/batches.js';
-import { until } from '../../support/until.js';
+import { MemoryFeed } from '../../../src/client/reads/memory-feed.ts';
+import { StoreMemories } from '../../../src/cluster/store-memories.ts';
+import { viewOf } from '../../../src/protocol/bytes.ts';
+import { decodeValue } from '../../../src/protocol/value.ts';
+import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.ts';
+import { isUnreadable, StoreReader } from '../../../src/state-machine/reader.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, set } from '../../protocol/batches.ts';
+import { until } from '../../support/until.ts';
 
 /** Three nodes that have `k: 'old'`. The first one leads term 1. */
 function threeNodes(t: ExecutionContext) {

@@ -8,8 +8,8 @@
  */
 import { inspect } from 'node:util';
 import test from 'ava';
-import type { Store } from '../../../src/api/store.js';
-import { Simulated } from '../simulated.js';
+import type { Store } from '../../../src/api/store.ts';
+import { Simulated } from '../simulated.ts';
 
 const large = 'x'.repeat(256_000);
 

@@ -5,9 +5,9 @@
  * node, even one that lags. The outcome `rejected` means that a failed call changed nothing.
  */
 import test from 'ava';
-import { clientFrame, consistencyCode } from '../../../src/protocol/frames.js';
-import { FakeCluster, type FakeClusterOptions, type Request } from '../fake-cluster.js';
-import { messageOf, watch } from '../watch.js';
+import { clientFrame, consistencyCode } from '../../../src/protocol/frames.ts';
+import { FakeCluster, type FakeClusterOptions, type Request } from '../fake-cluster.ts';
+import { messageOf, watch } from '../watch.ts';
 
 /** n1 leads, and `k0` to `k9` are set. */
 async function ready(options?: FakeClusterOptions): Promise<FakeCluster> {

@@ -6,11 +6,11 @@
  */
 
 import { getEventListeners } from 'node:events';
-import { outside } from '../../../src/api/call-context.js';
-import type { ReadOptions } from '../../../src/api/store.js';
-import { listOf } from '../../../src/lab/sim/programs/program.js';
-import { soak, test } from '../../support/soak.js';
-import { mebi, Simulated } from '../simulated.js';
+import { outside } from '../../../src/api/call-context.ts';
+import type { ReadOptions } from '../../../src/api/store.ts';
+import { listOf } from '../../../src/lab/sim/programs/program.ts';
+import { soak, test } from '../../support/soak.ts';
+import { mebi, Simulated } from '../simulated.ts';
 
 /** `a` and `b` were 1 after the first write, and are 2 after the second. All nodes know that. */
 async function written(...options: ConstructorParameters<typeof Simulated>): Promise<Simulated> {

@@ -1,7 +1,7 @@
 /** Tests that a watch moves to a node that is up to date after its own node has crashed. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { simulate } from '../../../src/lab/test/simulate.js';
+import { simulate } from '../../../src/lab/test/simulate.ts';
 
 test('a watch that failed over to an isolated node still receives changes after the leader restarts @slow', async (t) => {
   await simulate({ seeds: 4, faults: 'none', shrink: false }, async ({ cluster, run }) => {

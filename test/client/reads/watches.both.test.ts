@@ -4,9 +4,9 @@
  * `historyBytes` of history, and up to `historyBytesMax` for a watch that lags. A watch is pinned
  * if its `node` option names the node to use.
  */
-import type { RevisionChanges } from '../../../src/api/store.js';
-import { soak, test } from '../../support/soak.js';
-import { kibi, mebi, Simulated } from '../simulated.js';
+import type { RevisionChanges } from '../../../src/api/store.ts';
+import { soak, test } from '../../support/soak.ts';
+import { kibi, mebi, Simulated } from '../simulated.ts';
 
 const short = { historyBytes: 64 * kibi, historyBytesMax: 512 * kibi };
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -2,8 +2,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { BatchPool } from '../../../src/client/batches/batch-pool.js';
-import { soak, test } from '../../support/soak.js';
+import { BatchPool } from '../../../src/client/batches/batch-pool.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const lengths: number[] = [...Array(100).fill(0), 100_000, 100_001, 2 ** 20];
 

@@ -6,11 +6,11 @@
  * An idempotency record is the stored result of a write that had an idempotency key (`once`).
  * `error.settle()` asks the nodes whether a failed write was applied.
  */
-import { Prng } from '../../../src/base/prng.js';
-import { BatchReader } from '../../../src/protocol/batch-reader.js';
-import { planWrites } from '../../etcd/planned-writes.js';
-import { soak, test } from '../../support/soak.js';
-import { isRegistration, reactions, ready } from '../conversation.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { BatchReader } from '../../../src/protocol/batch-reader.ts';
+import { planWrites } from '../../etcd/planned-writes.ts';
+import { soak, test } from '../../support/soak.ts';
+import { isRegistration, reactions, ready } from '../conversation.ts';
 
 /** The `op` of each command of each write that has arrived. */
 function batchesOf({ requests }): number[][] {

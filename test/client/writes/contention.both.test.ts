@@ -2,10 +2,10 @@
  * Tests that clients whose transactions all read and write one key get a fair share of the commits,
  * however fast each of them is.
  */
-import { outside } from '../../../src/api/call-context.js';
-import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { soak, test } from '../../support/soak.js';
-import { usualOptions } from '../simulated.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.ts';
+import { soak, test } from '../../support/soak.ts';
+import { usualOptions } from '../simulated.ts';
 
 /**
  * Counts each client's commits within `ms`. The transactions of the `slow` clients take an extra

@@ -3,7 +3,7 @@
  * together these entries are too large for one response.
  */
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
+import { createCluster } from '../../../src/index.ts';
 
 test('each failed conditional write returns the current entry, and the writes between them are applied in order', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, requestTimeoutMs: 60_000 });

@@ -8,19 +8,19 @@
  * that renames the first keys under one prefix to another prefix.
  */
 
-import { Prng } from '../../../src/base/prng.js';
-import { EmbeddedClient } from '../../../src/client/embedded-client.js';
-import { SimClient } from '../../../src/lab/sim/client.js';
-import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { copyOf } from '../../../src/protocol/bytes.js';
-import { clientFrame } from '../../../src/protocol/frames.js';
-import { outcome } from '../../../src/protocol/outcome.js';
-import { ResponseWriter } from '../../../src/protocol/response.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak, test, times } from '../../support/soak.js';
-import { isRegistration, ready } from '../conversation.js';
-import { serialsOf } from '../fake-cluster.js';
-import { mebi, usualOptions } from '../simulated.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { EmbeddedClient } from '../../../src/client/embedded-client.ts';
+import { SimClient } from '../../../src/lab/sim/client.ts';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.ts';
+import { copyOf } from '../../../src/protocol/bytes.ts';
+import { clientFrame } from '../../../src/protocol/frames.ts';
+import { outcome } from '../../../src/protocol/outcome.ts';
+import { ResponseWriter } from '../../../src/protocol/response.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak, test, times } from '../../support/soak.ts';
+import { isRegistration, ready } from '../conversation.ts';
+import { serialsOf } from '../fake-cluster.ts';
+import { mebi, usualOptions } from '../simulated.ts';
 
 const value = new Uint8Array(250_000);
 const nodes = ['n1', 'n2', 'n3'];

@@ -5,8 +5,8 @@
  */
 import { getEventListeners } from 'node:events';
 import test from 'ava';
-import type { SimClient } from '../../../src/lab/sim/client.js';
-import { Simulated } from '../simulated.js';
+import type { SimClient } from '../../../src/lab/sim/client.ts';
+import { Simulated } from '../simulated.ts';
 
 /** The delay of each timer that the writer sets from now on. */
 function timersOf(cluster: Simulated): number[] {

@@ -1,6 +1,6 @@
 /** Tests `setMany()`, which encodes its entries in a separate buffer that grows and is reused. */
 import test from 'ava';
-import { kibi, Simulated } from '../simulated.js';
+import { kibi, Simulated } from '../simulated.ts';
 
 function entriesOf(count: number, valueBytes: number): [string, string][] {
   return Array.from({ length: count }, (_, at) => [`key/${at}`, `${at}`.padEnd(valueBytes, 'é')]);

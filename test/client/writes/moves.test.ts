@@ -4,9 +4,9 @@
  * must be on etcd.
  */
 import test from 'ava';
-import { codecs } from '../../../src/api/codec.js';
-import { planWrites } from '../../etcd/planned-writes.js';
-import { reactions, ready } from '../conversation.js';
+import { codecs } from '../../../src/api/codec.ts';
+import { planWrites } from '../../etcd/planned-writes.ts';
+import { reactions, ready } from '../conversation.ts';
 
 async function done(cluster, call) {
   const result = call.catch((error) => error.code);

@@ -7,9 +7,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { WriteName } from '../../../src/api/store.js';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { soak, test } from '../../support/soak.js';
+import type { WriteName } from '../../../src/api/store.ts';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
 

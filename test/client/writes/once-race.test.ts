@@ -4,8 +4,8 @@
  */
 
 import test from 'ava';
-import { outside } from '../../../src/api/call-context.js';
-import { Simulated } from '../simulated.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { Simulated } from '../simulated.ts';
 
 test("a duplicate transaction returns the original's result, even if its callback throws when it sees the original's writes", async (t) => {
   using cluster = new Simulated();

@@ -1,12 +1,12 @@
 /** Tests the order of one client's writes with `retry: true`, under network faults and crashes. */
 
-import { Prng } from '../../../src/base/prng.js';
-import { EmbeddedClient } from '../../../src/client/embedded-client.js';
-import { SimClient } from '../../../src/lab/sim/client.js';
-import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
-import { usualOptions } from '../simulated.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { EmbeddedClient } from '../../../src/client/embedded-client.ts';
+import { SimClient } from '../../../src/lab/sim/client.ts';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
+import { usualOptions } from '../simulated.ts';
 
 /** Resolves to what 120 increments of one key return, which begin within a second. */
 async function sumsOf(seed: number): Promise<number[]> {

@@ -4,12 +4,12 @@
  * client registers a session, which lets the nodes recognize retries.
  */
 import test from 'ava';
-import { clientFrame } from '../../../src/protocol/frames.js';
-import { outcome } from '../../../src/protocol/outcome.js';
-import { ResponseWriter } from '../../../src/protocol/response.js';
-import { reactions, ready } from '../conversation.js';
-import { FakeCluster, type Reaction } from '../fake-cluster.js';
-import { causeCode, messageOf, watch } from '../watch.js';
+import { clientFrame } from '../../../src/protocol/frames.ts';
+import { outcome } from '../../../src/protocol/outcome.ts';
+import { ResponseWriter } from '../../../src/protocol/response.ts';
+import { reactions, ready } from '../conversation.ts';
+import { FakeCluster, type Reaction } from '../fake-cluster.ts';
+import { causeCode, messageOf, watch } from '../watch.ts';
 
 test("the client stops retrying a rejected write just before its timeout, so that the outcome is 'rejected' instead of 'unknown'", async (t) => {
   await using cluster = await ready();

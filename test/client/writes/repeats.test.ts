@@ -6,10 +6,10 @@
  * category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import type { RejectionReason } from '../../../src/protocol/frames.js';
-import { reactions, ready, writes } from '../conversation.js';
-import type { Reaction } from '../fake-cluster.js';
-import { watch } from '../watch.js';
+import type { RejectionReason } from '../../../src/protocol/frames.ts';
+import { reactions, ready, writes } from '../conversation.ts';
+import type { Reaction } from '../fake-cluster.ts';
+import { watch } from '../watch.ts';
 
 test('a write whose response was lost is resent and applied once (dissertation §6.3)', async (t) => {
   await using cluster = await ready();

@@ -9,13 +9,13 @@
  * whether a failed write was applied.
  */
 
-import { Prng } from '../../../src/base/prng.js';
-import { EmbeddedClient } from '../../../src/client/embedded-client.js';
-import { SimClient } from '../../../src/lab/sim/client.js';
-import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, test } from '../../support/soak.js';
-import { usualOptions } from '../simulated.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { EmbeddedClient } from '../../../src/client/embedded-client.ts';
+import { SimClient } from '../../../src/lab/sim/client.ts';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, test } from '../../support/soak.ts';
+import { usualOptions } from '../simulated.ts';
 
 const long = 'x'.repeat(2_000);
 const bounds = {

@@ -3,11 +3,11 @@
  * errors. `outstandingMax` and `outstandingBytesMax` limit a client's pending calls. An idempotency
  * record is the stored result of a write that had an idempotency key (`once`).
  */
-import { connect, createCluster, errorCodes, openStore, RaftError } from '../../../src/index.js';
-import { machineOf } from '../../sharing/peer/puppet.js';
-import { directoryOf } from '../../support/directory.js';
-import { sized, soak, test, times } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+import { connect, createCluster, errorCodes, openStore, RaftError } from '../../../src/index.ts';
+import { machineOf } from '../../sharing/peer/puppet.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { sized, soak, test, times } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 test.serial(
   'with retry, calls survive an outage, and fail only on their own timeoutMs or abort signal',

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mock } from 'node:test';
 import test from 'ava';
-import { createCluster, deletion } from '../../../src/index.js';
-import { BatchWriter } from '../../../src/protocol/batch-writer.js';
+import { createCluster, deletion } from '../../../src/index.ts';
+import { BatchWriter } from '../../../src/protocol/batch-writer.ts';
 
 const small = { size: 1, threads: 0 };
 const reused = { code: 'RAFT_INVALID_OPTION', message: /already used for a different write/ };

@@ -7,9 +7,9 @@
  * nodes evict a session when they have too many, and it then counts as expired.
  */
 import test from 'ava';
-import { isRegistration, reactions, ready, registration, writes } from '../conversation.js';
-import { type Reaction, serialsOf } from '../fake-cluster.js';
-import { watch } from '../watch.js';
+import { isRegistration, reactions, ready, registration, writes } from '../conversation.ts';
+import { type Reaction, serialsOf } from '../fake-cluster.ts';
+import { watch } from '../watch.ts';
 
 test('stuck writes that are pinned to one node do not use up the serial window of other writes', async (t) => {
   await using cluster = await ready({ client: { serialWindowMax: 4, batchMax: 4 } });

@@ -1,7 +1,7 @@
 /** Tests that the fast validation of `set()` options agrees with the general, table-driven one. */
 import test from 'ava';
-import { methodOptions } from '../../../src/api/method-options.js';
-import { checkOption, group, type Option } from '../../../src/base/options/options.js';
+import { methodOptions } from '../../../src/api/method-options.ts';
+import { checkOption, group, type Option } from '../../../src/base/options/options.ts';
 
 const { set } = methodOptions({ requestTimeoutMs: 5_000, hasSessions: true });
 const names = [...Object.keys(set.table as object), 'misspelt'];

@@ -3,8 +3,8 @@
  * conflicts with large values do not use up the limited space for responses, which other calls in
  * the batch need.
  */
-import { soak, test } from '../../support/soak.js';
-import { Simulated } from '../simulated.js';
+import { soak, test } from '../../support/soak.ts';
+import { Simulated } from '../simulated.ts';
 
 const keys = Array.from({ length: 100 }, (_, at) => `key/${at}`);
 

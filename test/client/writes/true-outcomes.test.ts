@@ -7,10 +7,10 @@
  * one with `once: { session, serial }`, and the nodes remember a limited number of session names.
  */
 import test from 'ava';
-import { RaftError } from '../../../src/base/errors.js';
-import { isRegistration, reactions, ready } from '../conversation.js';
-import type { FakeCluster, Reaction } from '../fake-cluster.js';
-import { type Watched, watch } from '../watch.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { isRegistration, reactions, ready } from '../conversation.ts';
+import type { FakeCluster, Reaction } from '../fake-cluster.ts';
+import { type Watched, watch } from '../watch.ts';
 
 /** Advances time until the call has settled. */
 async function ended<T>(cluster: FakeCluster, call: Promise<T>): Promise<Watched<T>> {

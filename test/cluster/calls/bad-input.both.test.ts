@@ -11,8 +11,8 @@ import {
   type PartitionShape,
   RaftError,
   type Rule,
-} from '../../../src/index.js';
-import { soak, test } from '../../support/soak.js';
+} from '../../../src/index.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -1,9 +1,9 @@
 /** Tests `ttlMs` on a real cluster across leader changes, restarts and jumps of the wall clock. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const patient = { requestTimeoutMs: 60_000 };
 const hourMs = 3_600_000;

@@ -5,10 +5,10 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
-import { type Cluster, createCluster, type Store } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import type { HolderData } from '../fixtures/holding-thread.js';
+import { type Cluster, createCluster, type Store } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import type { HolderData } from '../fixtures/holding-thread.ts';
 
 const quick = {
   electionTimeout: { minMs: 100, maxMs: 200 },

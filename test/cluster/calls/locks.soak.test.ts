@@ -2,8 +2,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { until } from '../../support/until.js';
+import { createCluster } from '../../../src/index.ts';
+import { until } from '../../support/until.ts';
 
 test('a lock released while no node was reachable becomes free soon afterwards', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 300 });

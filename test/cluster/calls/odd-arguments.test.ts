@@ -1,10 +1,10 @@
 /** Tests how the cluster's API handles arguments that its TypeScript types do not allow. */
 import test from 'ava';
-import { Supervisor } from '../../../src/actor/index.js';
-import { type Cluster, connect, createCluster, openStore } from '../../../src/index.js';
-import { checkCalls, checkHistory, historyPage, registerModel } from '../../../src/lab/index.js';
-import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
-import { impostors, withGetters } from '../../support/odd-objects.js';
+import { Supervisor } from '../../../src/actor/index.ts';
+import { type Cluster, connect, createCluster, openStore } from '../../../src/index.ts';
+import { checkCalls, checkHistory, historyPage, registerModel } from '../../../src/lab/index.ts';
+import { createTestCluster } from '../../../src/lab/test/test-cluster.ts';
+import { impostors, withGetters } from '../../support/odd-objects.ts';
 
 const throwing = (): never => {
   throw new Error('boom');

@@ -6,11 +6,11 @@
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { isRaftError } from '../../../src/base/errors.js';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import type { Peeked, PeekerData } from '../fixtures/peeking-thread.js';
+import { isRaftError } from '../../../src/base/errors.ts';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import type { Peeked, PeekerData } from '../fixtures/peeking-thread.ts';
 
 const quick = {
   electionTimeout: { minMs: 100, maxMs: 200 },

@@ -3,7 +3,7 @@
  * It accepts options, but can also be passed to `map()`, where it receives a name instead.
  */
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
+import { createCluster } from '../../../src/index.ts';
 
 const small = { size: 1, threads: 0 };
 

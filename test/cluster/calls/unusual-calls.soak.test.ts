@@ -1,10 +1,10 @@
 /** Tests calls that only the embedded store accepts, and values that cannot be decoded. */
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { EncodedValue } from '../../../src/protocol/value.js';
-import { all } from '../../api/suite/stage.js';
-import { directoryOf } from '../../support/directory.js';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { EncodedValue } from '../../../src/protocol/value.ts';
+import { all } from '../../api/suite/stage.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 test('the empty key works in every kind of call, and sorts before all other keys', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });

@@ -3,7 +3,7 @@
  * watch is pinned to a node if its `node` option makes it read only from that node.
  */
 import test from 'ava';
-import { type Cluster, connect, createCluster, type RevisionChanges } from '../../../src/index.js';
+import { type Cluster, connect, createCluster, type RevisionChanges } from '../../../src/index.ts';
 
 const quick = {
   electionTimeout: { minMs: 100, maxMs: 200 },

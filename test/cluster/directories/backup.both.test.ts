@@ -11,11 +11,11 @@ import {
   connect,
   createCluster,
   type RaftError,
-} from '../../../src/index.js';
-import { markedName } from '../../../src/storage/directory/process-mark.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
+} from '../../../src/index.ts';
+import { markedName } from '../../../src/storage/directory/process-mark.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 

@@ -7,27 +7,27 @@
  * directory from those of the others. `NodeDirectories` opens and locks the directories.
  */
 import { readdirSync } from 'node:fs';
-import type { RaftError } from '../../../src/base/errors.js';
-import { Prng } from '../../../src/base/prng.js';
-import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
-import { SimulatedDisk, type Survival } from '../../../src/lab/sim/disk/simulated-disk.js';
-import { skipEntry } from '../../../src/state-machine/commands/revision-skip.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import type { Identity } from '../../../src/storage/descriptions.js';
-import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
-import { rebuildFrom } from '../../../src/storage/directory/rebuild.js';
-import { restoreDirectories } from '../../../src/storage/directory/restore.js';
-import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
-import type { FileSystem, OpenFile } from '../../../src/storage/file-system/file-system.js';
-import { openFileStorage } from '../../../src/storage/index.js';
-import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.js';
-import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
-import { snapshotOf } from '../../protocol/snapshots.js';
-import { onDisk } from '../../storage/fixtures/simulated-disks.js';
-import { makeEntry } from '../../storage/model.js';
-import { directoryOf } from '../../support/directory.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak, test } from '../../support/soak.js';
+import type { RaftError } from '../../../src/base/errors.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.ts';
+import { SimulatedDisk, type Survival } from '../../../src/lab/sim/disk/simulated-disk.ts';
+import { skipEntry } from '../../../src/state-machine/commands/revision-skip.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import type { Identity } from '../../../src/storage/descriptions.ts';
+import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.ts';
+import { rebuildFrom } from '../../../src/storage/directory/rebuild.ts';
+import { restoreDirectories } from '../../../src/storage/directory/restore.ts';
+import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.ts';
+import type { FileSystem, OpenFile } from '../../../src/storage/file-system/file-system.ts';
+import { openFileStorage } from '../../../src/storage/index.ts';
+import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.ts';
+import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.ts';
+import { snapshotOf } from '../../protocol/snapshots.ts';
+import { onDisk } from '../../storage/fixtures/simulated-disks.ts';
+import { makeEntry } from '../../storage/model.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak, test } from '../../support/soak.ts';
 
 const directories = { n1: '/d/n1', n2: '/d/n2', n3: '/d/n3' };
 const survivals: readonly Survival[] = ['none', 'all', 'some'];

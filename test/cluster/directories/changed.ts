@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.ts';
 
 /** A single thread starts fastest, and the long timeout allows for a busy machine. */
 export const patient = { threads: 1, requestTimeoutMs: 60_000 } as const;

@@ -6,13 +6,13 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
-import { damaged } from './damage/damages.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { type Cluster, createCluster, type RaftError } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
+import { damaged } from './damage/damages.ts';
 import {
   type Files,
   type History,
@@ -20,7 +20,7 @@ import {
   putFiles,
   type Step,
   scripts,
-} from './damage/history.js';
+} from './damage/history.ts';
 
 /** Determines what survived the damage, independently of what balsa reports. */
 function factsOf({ folders, named }: History, step: Step, files: Files) {

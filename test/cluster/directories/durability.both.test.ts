@@ -5,14 +5,14 @@
  */
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createCluster } from '../../../src/index.js';
-import type { Identity } from '../../../src/storage/descriptions.js';
-import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
-import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
-import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { damageLog, directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { createCluster } from '../../../src/index.ts';
+import type { Identity } from '../../../src/storage/descriptions.ts';
+import { lockDirectory } from '../../../src/storage/directory/directory-lock.ts';
+import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.ts';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { damageLog, directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 test.serial('acknowledged writes survive closing and reopening the cluster', async (t) => {
   const dataDir = directoryOf(t);

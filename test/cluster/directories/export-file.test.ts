@@ -2,11 +2,11 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { writeExport } from '../../../src/cluster/backups/export-file.js';
-import { createCluster } from '../../../src/index.js';
-import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
-import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
-import { directoryOf } from '../../support/directory.js';
+import { writeExport } from '../../../src/cluster/backups/export-file.ts';
+import { createCluster } from '../../../src/index.ts';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.ts';
+import { BackupReader } from '../../../src/storage/snapshot/backup-file.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 /** An export source with three chunks. `beforeLast` runs before the last one, and may throw. */
 function sourceOf(fill: number, beforeLast: (aborter: AbortController) => void = () => {}) {

@@ -4,11 +4,11 @@
  */
 import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { createCluster } from '../../../src/index.js';
-import { openFileStorage } from '../../../src/storage/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+import { createCluster } from '../../../src/index.ts';
+import { openFileStorage } from '../../../src/storage/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 const mib = 2 ** 20;
 const patient = { requestTimeoutMs: 600_000, checkpointBytes: 4 * mib };

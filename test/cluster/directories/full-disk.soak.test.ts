@@ -6,11 +6,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { until } from '../../support/until.js';
-import { quiescence } from '../quiescence.js';
+import { type Cluster, createCluster, type RaftError } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { until } from '../../support/until.ts';
+import { quiescence } from '../quiescence.ts';
 
 const mebi = 2 ** 20;
 const value = new Uint8Array(100_000);

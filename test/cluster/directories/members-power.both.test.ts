@@ -5,27 +5,27 @@
  */
 
 import test from 'ava';
-import type { RaftError } from '../../../src/base/errors.js';
-import { Prng } from '../../../src/base/prng.js';
-import { lookUp } from '../../../src/cluster/directories/lookup.js';
-import { MembershipRecorder } from '../../../src/cluster/directories/membership-recorder.js';
-import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
-import { recover } from '../../../src/cluster/directories/recovery.js';
-import { planRecovery, remainsIn } from '../../../src/cluster/directories/recovery-plan.js';
-import { finishReplacement } from '../../../src/cluster/directories/upgrade.js';
-import type { MembershipRecord } from '../../../src/cluster/membership/membership-record.js';
-import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
-import { encodeConfiguration } from '../../../src/protocol/configuration-entry.js';
-import type { Configuration } from '../../../src/raft/index.js';
-import { directoryIdOf, readIdentity } from '../../../src/storage/directory/identity.js';
-import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
-import type { FileSystem } from '../../../src/storage/file-system/file-system.js';
-import { openFileStorage } from '../../../src/storage/index.js';
-import { readContents } from '../../../src/storage/node-contents.js';
-import { onDisk } from '../../storage/fixtures/simulated-disks.js';
-import { makeEntry } from '../../storage/model.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, times } from '../../support/soak.js';
+import type { RaftError } from '../../../src/base/errors.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { lookUp } from '../../../src/cluster/directories/lookup.ts';
+import { MembershipRecorder } from '../../../src/cluster/directories/membership-recorder.ts';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.ts';
+import { recover } from '../../../src/cluster/directories/recovery.ts';
+import { planRecovery, remainsIn } from '../../../src/cluster/directories/recovery-plan.ts';
+import { finishReplacement } from '../../../src/cluster/directories/upgrade.ts';
+import type { MembershipRecord } from '../../../src/cluster/membership/membership-record.ts';
+import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.ts';
+import { encodeConfiguration } from '../../../src/protocol/configuration-entry.ts';
+import type { Configuration } from '../../../src/raft/index.ts';
+import { directoryIdOf, readIdentity } from '../../../src/storage/directory/identity.ts';
+import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.ts';
+import type { FileSystem } from '../../../src/storage/file-system/file-system.ts';
+import { openFileStorage } from '../../../src/storage/index.ts';
+import { readContents } from '../../../src/storage/node-contents.ts';
+import { onDisk } from '../../storage/fixtures/simulated-disks.ts';
+import { makeEntry } from '../../storage/model.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, times } from '../../support/soak.ts';
 
 const inHome = (ids: readonly string[]) => Object.fromEntries(ids.map((id) => [id, `/d/${id}`]));
 const three = ['n1', 'n2', 'n3'];

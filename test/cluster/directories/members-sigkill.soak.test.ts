@@ -5,9 +5,9 @@ import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { faultSteps } from '../../support/seeds.js';
-import { withCluster } from './changed.js';
+import { directoryOf } from '../../support/directory.ts';
+import { faultSteps } from '../../support/seeds.ts';
+import { withCluster } from './changed.ts';
 
 const program = fileURLToPath(new URL('../fixtures/change-until-killed.js', import.meta.url));
 

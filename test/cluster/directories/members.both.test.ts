@@ -12,10 +12,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { createCluster, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
+import { createCluster, openStore } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { contentsOf, filesBelow, patient, withCluster } from './changed.ts';
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 

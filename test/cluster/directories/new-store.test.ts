@@ -7,9 +7,9 @@ import fs, { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster, openStore } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
+import { createCluster, openStore } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const small = { threads: 0, syncPolicy: 'none' } as const;
 

@@ -3,11 +3,11 @@
  * change the effect of a write that is already in the log. Opening a store upgrades its format. The
  * file members.json lists the cluster's nodes.
  */
-import { createCluster } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { bytesIn, contentsOf, unpack } from '../../releases/fixtures/stored.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { createCluster } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { bytesIn, contentsOf, unpack } from '../../releases/fixtures/stored.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const once = (order: number) => ({ once: { session: `order ${order}`, serial: 1 } });
 

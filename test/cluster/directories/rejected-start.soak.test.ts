@@ -7,14 +7,14 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { Assembly } from '../../../src/cluster/assembly.js';
-import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
-import { type ClusterOptions, createCluster, openStore } from '../../../src/index.js';
-import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
-import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
-import { directoryOf } from '../../support/directory.js';
+import { Assembly } from '../../../src/cluster/assembly.ts';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.ts';
+import { type ClusterOptions, createCluster, openStore } from '../../../src/index.ts';
+import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.ts';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const missing = new URL('../no-such-module.js', import.meta.url);
 

@@ -10,10 +10,10 @@ import {
   type ClusterOptions,
   createCluster,
   type RaftError,
-} from '../../../src/index.js';
-import { directoryOf, removeInUse } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { quiescence } from '../quiescence.js';
+} from '../../../src/index.ts';
+import { directoryOf, removeInUse } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { quiescence } from '../quiescence.ts';
 
 async function start(
   t: ExecutionContext,

@@ -6,12 +6,12 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { skipEntry } from '../../../src/state-machine/commands/revision-skip.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.ts';
+import { skipEntry } from '../../../src/state-machine/commands/revision-skip.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 

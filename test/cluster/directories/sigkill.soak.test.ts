@@ -9,11 +9,11 @@ import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { trials } from '../../support/seeds.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { trials } from '../../support/seeds.ts';
 
 const kills = trials(10, 40);
 const keys = 8;

@@ -3,11 +3,11 @@
  * values are encoded. Directories in the old data format 2 have no such record.
  */
 import { join } from 'node:path';
-import { type ClusterOptions, createCluster } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { type ClusterOptions, createCluster } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { bytesIn, unpack } from '../../releases/fixtures/stored.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const refusal = { code: 'RAFT_INVALID_OPTION', message: /written with the codec 'json'/ };
 const late = { is: true };

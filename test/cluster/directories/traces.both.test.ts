@@ -6,11 +6,11 @@
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createCluster, openStore } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
+import { createCluster, openStore } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { contentsOf, filesBelow, patient, withCluster } from './changed.ts';
 
 const lose = (path: string): void => rmSync(path, { recursive: true, force: true });
 

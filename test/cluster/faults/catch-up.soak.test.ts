@@ -6,8 +6,8 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
+import { createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 

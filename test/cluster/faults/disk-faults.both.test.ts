@@ -2,10 +2,10 @@
  * Tests `cluster.disk()`, which injects I/O errors, a full disk or stalls into a node's disk.
  * "Pitfall N" refers to a row of the table in docs/internals/mutation-tests.md.
  */
-import { ManagedChild } from '../../../src/actor/supervisor/child.js';
-import { connect, createCluster, type RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { ManagedChild } from '../../../src/actor/supervisor/child.ts';
+import { connect, createCluster, type RaftError } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 for (const [name, faults, code] of [
   ['EIO', { errorChance: 1 }, 'EIO'],

@@ -2,8 +2,8 @@
  * Tests `transferLeadership()` to a node that is down, unreachable or behind (dissertation §3.10).
  */
 import test from 'ava';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { hangMs } from '../../support/hang.js';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { hangMs } from '../../support/hang.ts';
 
 /** No election timeout expires during a test, so a transfer in progress would block all writes. */
 const patient = { threads: 0, electionTimeout: { minMs: 3_600_000, maxMs: 7_200_000 } };

@@ -3,7 +3,7 @@
  * is rejected otherwise.
  */
 import test from 'ava';
-import { type Cluster, connect, createCluster } from '../../../src/index.js';
+import { type Cluster, connect, createCluster } from '../../../src/index.ts';
 
 const nobody = undefined as never;
 const effect = { kind: 'drop' } as const;

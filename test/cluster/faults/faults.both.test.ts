@@ -4,10 +4,10 @@
  * message with which a follower forwards a write to the leader.
  */
 import test from 'ava';
-import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { hangMs } from '../../support/hang.js';
-import { trials } from '../../support/seeds.js';
-import { sized, soak } from '../../support/soak.js';
+import { type Cluster, createCluster, type RaftError } from '../../../src/index.ts';
+import { hangMs } from '../../support/hang.ts';
+import { trials } from '../../support/seeds.ts';
+import { sized, soak } from '../../support/soak.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -3,8 +3,8 @@
  * but only if one can succeed.
  */
 import test from 'ava';
-import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { until } from '../../support/until.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.ts';
+import { until } from '../../support/until.ts';
 
 const noLeader = { code: 'RAFT_NO_LEADER' };
 /** Longer than a test may take. */

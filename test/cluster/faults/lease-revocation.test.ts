@@ -3,8 +3,8 @@
  * changes.
  */
 import test from 'ava';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { endLeases } from '../../../src/cluster/faults/lease-revocation.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { endLeases } from '../../../src/cluster/faults/lease-revocation.ts';
 
 /** Fakes a cluster with the client `a`. Each call of `status()` reports the next leader state. */
 function clusterOf(leaders) {

@@ -1,8 +1,8 @@
 /** Tests the delay distributions and the `content` filter of network faults on a running cluster. */
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { createCluster, type Distribution } from '../../../src/index.js';
-import type { Message } from '../../../src/raft/index.js';
+import { createCluster, type Distribution } from '../../../src/index.ts';
+import type { Message } from '../../../src/raft/index.ts';
 
 test.serial(
   'with each kind of delay distribution, a write takes at least minMs in each direction',

@@ -3,7 +3,7 @@
  * memory.
  */
 import test from 'ava';
-import { connect, createCluster } from '../../../src/index.js';
+import { connect, createCluster } from '../../../src/index.ts';
 
 test('with memoryReads: false, get() is subject to network delay, peek() throws, and traffic() counts the bytes', async (t) => {
   await using cluster = await createCluster({ threads: 0, retry: true });

@@ -4,9 +4,9 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { type Client, type Cluster, connect, createCluster } from '../../../src/index.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+import { type Client, type Cluster, connect, createCluster } from '../../../src/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 const patient = { timeoutMs: 60_000 };
 const invalid = { code: 'RAFT_INVALID_OPTION' };

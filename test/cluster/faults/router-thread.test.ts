@@ -5,8 +5,8 @@
  * rule is released.
  */
 import test from 'ava';
-import { connect } from '../../../src/index.js';
-import { steadyCluster } from '../../lab/live/steady-cluster.js';
+import { connect } from '../../../src/index.ts';
+import { steadyCluster } from '../../lab/live/steady-cluster.ts';
 
 const steady = (options) => steadyCluster({ threads: 1, heartbeatMs: 10, ...options });
 

@@ -4,8 +4,8 @@
  * log.
  */
 import test from 'ava';
-import { connect } from '../../../src/index.js';
-import { steadyCluster } from '../../lab/live/steady-cluster.js';
+import { connect } from '../../../src/index.ts';
+import { steadyCluster } from '../../lab/live/steady-cluster.ts';
 
 test('an AppendEntries probe does not overtake the entries before it, so the follower rejects nothing @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 2, threads: 0, heartbeatMs: 10 });

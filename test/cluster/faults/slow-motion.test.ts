@@ -3,9 +3,9 @@
  * The tests run in real time.
  */
 import test from 'ava';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { createCluster, type SeenMessage } from '../../../src/index.js';
-import { steadyCluster } from '../../lab/live/steady-cluster.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { createCluster, type SeenMessage } from '../../../src/index.ts';
+import { steadyCluster } from '../../lab/live/steady-cluster.ts';
 
 /**
  * Long enough for a busy machine, but 500 ms hops would cause an election if clocks were not

@@ -3,9 +3,9 @@
  * only an election timeout can start an election.
  */
 import test from 'ava';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { quiescence } from '../quiescence.js';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { quiescence } from '../quiescence.ts';
 
 /** No election timeout expires during a test. */
 const electionTimeout = { minMs: 3_600_000, maxMs: 7_200_000 };

@@ -2,7 +2,7 @@
  * Sends bursts of large writes, of which some are rejected for exceeding the in-flight byte limit.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { Store } from '../../../src/index.js';
+import type { Store } from '../../../src/index.ts';
 
 /** Eight of them, with their keys, are just below 1 MiB. */
 export const large: Uint8Array = new Uint8Array(131_000);

@@ -6,8 +6,8 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import ava from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
 
 const test = process.platform === 'linux' ? ava.serial : ava.serial.skip;
 const mebi = 2 ** 20;

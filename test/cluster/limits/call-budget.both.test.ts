@@ -5,12 +5,12 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
-import { type Cluster, connect, createCluster, openStore, type Store } from '../../../src/index.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { fill, large } from './bursts.js';
+import { type Cluster, connect, createCluster, openStore, type Store } from '../../../src/index.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { fill, large } from './bursts.ts';
 
 const mebi = 2 ** 20;
 const etcd = etcdOfFile(quickEtcd);

@@ -6,11 +6,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { cgroupLimits } from '../../../src/base/memory/cgroup.js';
-import { corrected } from '../../../src/base/memory/process-limit.js';
-import { run } from '../../package/project.js';
-import { directoryOf, type Lifetime } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { cgroupLimits } from '../../../src/base/memory/cgroup.ts';
+import { corrected } from '../../../src/base/memory/process-limit.ts';
+import { run } from '../../package/project.ts';
+import { directoryOf, type Lifetime } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 type Files = Readonly<Record<string, string | number>>;
 

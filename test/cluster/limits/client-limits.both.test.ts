@@ -9,10 +9,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { createCluster, openStore, type Store } from '../../../src/index.js';
-import { codeOf } from '../../api/suite/stage.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
-import { soak, test } from '../../support/soak.js';
+import { createCluster, openStore, type Store } from '../../../src/index.ts';
+import { codeOf } from '../../api/suite/stage.ts';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const common = { valueBytesMax: 100_000, requestTimeoutMs: 60_000 };

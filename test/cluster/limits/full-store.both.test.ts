@@ -12,10 +12,10 @@ import {
   createCluster,
   onceRange,
   type RaftError,
-} from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+} from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 const storeBytesMax = 2 ** 20;
 const small = { threads: 0, storeBytesMax, entryBytesMax: 2 ** 16, logBytesMax: 2 ** 21 } as const;

@@ -4,7 +4,7 @@
  */
 
 import test from 'ava';
-import { createCluster, outside } from '../../../src/index.js';
+import { createCluster, outside } from '../../../src/index.ts';
 
 const range = Array.from({ length: 40 }, (_, at) => at);
 const textAt = (at: number): string => `${at}`.padEnd(1_000);

@@ -1,7 +1,7 @@
 /** Tests that every kind of write accepts the largest key and value that `set()` accepts. */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
+import { createCluster } from '../../../src/index.ts';
 
 const key = 'k'.repeat(1_024);
 const codecs = {

@@ -1,6 +1,6 @@
 /** Tests that the largest write that fits into a log entry does not depend on other calls. */
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
+import { createCluster } from '../../../src/index.ts';
 
 const codesOf = async (calls) =>
   (await Promise.allSettled(calls)).flatMap(({ reason }) => reason?.code ?? []);

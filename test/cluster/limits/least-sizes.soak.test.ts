@@ -3,8 +3,8 @@
  * size of every message buffer, log and snapshot chunk.
  */
 import test from 'ava';
-import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const entryBytesMax = 4096;
 const least = {

@@ -5,10 +5,10 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster, onceRange, openStore } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
+import { createCluster, onceRange, openStore } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
 
 const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
 const storeBytesMax = 2 ** 16;

@@ -2,9 +2,9 @@
  * Tests the snapshots of an in-memory cluster when its threads are killed in the middle of a write.
  */
 
-import { createCluster } from '../../../src/index.js';
-import { trials } from '../../support/seeds.js';
-import { soak } from '../../support/soak.js';
+import { createCluster } from '../../../src/index.ts';
+import { trials } from '../../support/seeds.ts';
+import { soak } from '../../support/soak.ts';
 
 soak(
   'an in-memory store trims its log, and keeps its keys when all node threads are killed under load',

@@ -5,8 +5,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { hangMs } from '../../support/hang.js';
+import { createCluster } from '../../../src/index.ts';
+import { hangMs } from '../../support/hang.ts';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { connect, createCluster } from '../../../src/index.js';
+import { connect, createCluster } from '../../../src/index.ts';
 
 /** Returns the MiB of private mappings that this process can write to. */
 function writableMebibytes(): number {

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { propertySeed } from '../../support/seeds.js';
+import { createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { propertySeed } from '../../support/seeds.ts';
 
 const echoSource = `export function createStateMachine() {
   let count = 0;

@@ -21,18 +21,18 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { crc32 } from 'node:zlib';
 import test from 'ava';
-import { createCluster, openStore } from '../../../src/index.js';
+import { createCluster, openStore } from '../../../src/index.ts';
 import {
   type PendingNote,
   readPendingNote,
   receiptBytes,
   writePendingNote,
-} from '../../../src/protocol/receipt.js';
-import { bytesOf } from '../../../src/protocol/snapshot-format.js';
-import { MachineHost } from '../../../src/state-machine/machine-host.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
+} from '../../../src/protocol/receipt.ts';
+import { bytesOf } from '../../../src/protocol/snapshot-format.ts';
+import { MachineHost } from '../../../src/state-machine/machine-host.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
 import {
   type Code,
   crash,
@@ -41,7 +41,7 @@ import {
   type Release,
   refusal,
   totalOf,
-} from './fixtures/till.js';
+} from './fixtures/till.ts';
 
 const fee = { imported: 'export const fee = 5;' };
 

@@ -6,12 +6,12 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { createCluster } from '../../../src/index.js';
-import { receiptBytes } from '../../../src/protocol/receipt.js';
-import { directoryOf } from '../../support/directory.js';
-import { sized, times } from '../../support/soak.js';
-import { deploy, large, refusal } from './fixtures/till.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { createCluster } from '../../../src/index.ts';
+import { receiptBytes } from '../../../src/protocol/receipt.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { sized, times } from '../../support/soak.ts';
+import { deploy, large, refusal } from './fixtures/till.ts';
 
 interface Edit {
   readonly fee: number;

@@ -8,9 +8,9 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
+import { createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
 import {
   type Code,
   crash,
@@ -19,7 +19,7 @@ import {
   type Release,
   refusal,
   totalOf,
-} from './fixtures/till.js';
+} from './fixtures/till.ts';
 
 interface Dependency {
   /** The module that exports `fee`. If that is an object, `apply` calls its `valueOf`. */

@@ -1,9 +1,9 @@
 /**
  * Tests the `machines` option, which runs several named state machines next to the key-value store.
  */
-import { type ClusterOptions, connect, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { type ClusterOptions, connect, createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const ledger = new URL('../fixtures/ledger-machine.js', import.meta.url);

@@ -3,10 +3,10 @@ import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { type Code, deploy, large, type Release, refusal, totalOf } from './fixtures/till.js';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { type Code, deploy, large, type Release, refusal, totalOf } from './fixtures/till.ts';
 
 const otherCode = { code: 'RAFT_WRONG_MACHINE', message: /since the cluster was opened/ };
 const withFee: Code = { imported: 'export const fee = 5;' };

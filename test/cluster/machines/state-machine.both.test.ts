@@ -14,9 +14,9 @@ import {
   connect,
   createCluster,
   type RaftError,
-} from '../../../src/index.js';
-import { commandsMaxOf, resultBytesMax } from '../../../src/protocol/custom-machine.js';
-import { soak, test } from '../../support/soak.js';
+} from '../../../src/index.ts';
+import { commandsMaxOf, resultBytesMax } from '../../../src/protocol/custom-machine.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const run = promisify(execFile);
 const ledger: ClusterOptions = {

@@ -7,10 +7,10 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { createCluster, onceRange, openStore, outside } from '../../../src/index.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
+import { createCluster, onceRange, openStore, outside } from '../../../src/index.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
 
 const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
 const usual = { stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000 };

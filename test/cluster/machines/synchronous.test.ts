@@ -4,8 +4,8 @@
  * module is loaded. An ordinary function that returns a promise fails when it is called.
  */
 import test from 'ava';
-import { createCluster, onceRange, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
+import { createCluster, onceRange, openStore } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 /** Returns a module for a summing state machine, whose methods or factory can be replaced. */
 function sumWith(methods = '', factory = 'create'): URL {

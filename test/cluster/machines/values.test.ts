@@ -1,7 +1,7 @@
 /** Tests which values a custom state machine can receive and return. */
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { outline } from '../../protocol/values.js';
+import { createCluster } from '../../../src/index.ts';
+import { outline } from '../../protocol/values.ts';
 
 const stateMachine = new URL('./fixtures/mirror-machine.js', import.meta.url);
 

@@ -5,10 +5,10 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { createCluster } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { createCluster } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 function open(dataDir: string | undefined, query: string, options: object = {}) {
   const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);

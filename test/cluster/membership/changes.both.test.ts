@@ -3,9 +3,9 @@
  * voter counts toward the quorum, while a learner only receives the log. A node's incarnation
  * counts how often it has started.
  */
-import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
-import { trials } from '../../support/seeds.js';
-import { soak, test } from '../../support/soak.js';
+import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.ts';
+import { trials } from '../../support/seeds.ts';
+import { soak, test } from '../../support/soak.ts';
 
 /** A long timeout, so that a busy computer does not cause a failed write. */
 const patient = { requestTimeoutMs: 60_000 };

@@ -3,10 +3,10 @@
  * Tests that compare terms run without an election timeout, so only the test can cause a new term.
  */
 import type { ExecutionContext } from 'ava';
-import type { Cluster, Fault } from '../../../src/index.js';
-import { steadyCluster } from '../../lab/live/steady-cluster.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+import type { Cluster, Fault } from '../../../src/index.ts';
+import { steadyCluster } from '../../lab/live/steady-cluster.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 const limit = { timeoutMs: 60_000 };
 

@@ -5,8 +5,8 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 const marker = 'a value to be found';

@@ -4,10 +4,10 @@
  * node).
  */
 import test from 'ava';
-import { openClusters } from '../../../src/client/open-clusters.js';
-import { startParts } from '../../../src/cluster/opening.js';
-import { resolveOptions } from '../../../src/cluster/options.js';
-import { shortage } from '../../../src/replica/usage-monitor.js';
+import { openClusters } from '../../../src/client/open-clusters.ts';
+import { startParts } from '../../../src/cluster/opening.ts';
+import { resolveOptions } from '../../../src/cluster/options.ts';
+import { shortage } from '../../../src/replica/usage-monitor.ts';
 
 test('a learner that reported a memory shortage no longer blocks writes after it crashes', async (t) => {
   const options = resolveOptions({ size: 1, threads: 0, requestTimeoutMs: 60_000 });

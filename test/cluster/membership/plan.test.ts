@@ -3,8 +3,8 @@
  * why, and the choice of names for new nodes.
  */
 import test from 'ava';
-import { MemberList } from '../../../src/cluster/membership/member-list.js';
-import { checkPlan, emptyPlan } from '../../../src/cluster/membership/plan.js';
+import { MemberList } from '../../../src/cluster/membership/member-list.ts';
+import { checkPlan, emptyPlan } from '../../../src/cluster/membership/plan.ts';
 
 /** The voters are n2, n3 and n6. */
 function hostWith(states: Record<string, string>, cut: readonly string[] = []) {

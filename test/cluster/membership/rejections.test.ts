@@ -5,7 +5,7 @@
  * an unknown outcome took effect.
  */
 import test from 'ava';
-import { type Cluster, connect, createCluster, RaftError } from '../../../src/index.js';
+import { type Cluster, connect, createCluster, RaftError } from '../../../src/index.ts';
 
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 

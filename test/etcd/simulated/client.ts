@@ -3,20 +3,20 @@
  * network.
  */
 import { EventEmitter } from 'node:events';
-import type { Prng } from '../../../src/base/prng.js';
-import { type Clock, sleep, type Timer } from '../../../src/base/time/clock.js';
-import type { EtcdEnvironment } from '../../../src/etcd/environment.js';
-import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
-import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.js';
-import { type MethodName, methods } from '../../../src/etcd/protobuf/messages.js';
-import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
-import { EtcdStore } from '../../../src/etcd/store.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import { type Clock, sleep, type Timer } from '../../../src/base/time/clock.ts';
+import type { EtcdEnvironment } from '../../../src/etcd/environment.ts';
+import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.ts';
+import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.ts';
+import { type MethodName, methods } from '../../../src/etcd/protobuf/messages.ts';
+import { decode, encode } from '../../../src/etcd/protobuf/wire.ts';
+import { EtcdStore } from '../../../src/etcd/store.ts';
 import type {
   CallCallback,
   GrpcChannel,
   GrpcRequest,
-} from '../../../src/etcd/transport/channel.js';
-import type { Exchange, Member, SimulatedEtcd } from './etcd.js';
+} from '../../../src/etcd/transport/channel.ts';
+import type { Exchange, Member, SimulatedEtcd } from './etcd.ts';
 
 /** A network fault. Returns a message's delay in milliseconds, or `Infinity` to drop it. */
 export type Hazard = (direction: 'request' | 'reply', method?: MethodName) => number;

@@ -3,13 +3,13 @@
  * themselves.
  */
 
-import { Prng } from '../../../src/base/prng.js';
-import { nextTurn, sleep } from '../../../src/base/time/clock.js';
-import { untilSettled } from '../../../src/base/time/microtasks.js';
-import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
-import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { type ClientSetup, SimulatedClient } from './client.js';
-import { SimulatedEtcd, type Weaknesses } from './etcd.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { nextTurn, sleep } from '../../../src/base/time/clock.ts';
+import { untilSettled } from '../../../src/base/time/microtasks.ts';
+import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.ts';
+import { VirtualTime } from '../../../src/lab/sim/virtual-time.ts';
+import { type ClientSetup, SimulatedClient } from './client.ts';
+import { SimulatedEtcd, type Weaknesses } from './etcd.ts';
 
 /** A promise that is still pending after this many timers is considered hung. */
 const stepsMax = 300_000;

@@ -3,14 +3,14 @@
  * state, and a disconnected member sees an old version of it. See docs/internals/simulated-etcd.md.
  */
 
-import type { Prng } from '../../../src/base/prng.js';
-import type { Clock } from '../../../src/base/time/clock.js';
-import { nameOf } from '../../../src/etcd/key-space.js';
-import type { MethodName, Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
-import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
-import { type Applied, Keys, leaseNotFound, rangesOnly, refusal, validate } from './keys.js';
-import { electionMs, Leases } from './leases.js';
-import { ServedWatch } from './watch.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { Clock } from '../../../src/base/time/clock.ts';
+import { nameOf } from '../../../src/etcd/key-space.ts';
+import type { MethodName, Outgoing, Received } from '../../../src/etcd/protobuf/messages.ts';
+import { decode, encode } from '../../../src/etcd/protobuf/wire.ts';
+import { type Applied, Keys, leaseNotFound, rangesOnly, refusal, validate } from './keys.ts';
+import { electionMs, Leases } from './leases.ts';
+import { ServedWatch } from './watch.ts';
 
 /** Misbehaviors that occur only in some etcd versions, or only with unlucky timing. */
 export interface Weaknesses {

@@ -1,7 +1,7 @@
 /** Defines the faults of the simulated etcd and of its network connection to one client. */
-import type { Prng } from '../../../src/base/prng.js';
-import type { Hazard, SimulatedClient } from './client.js';
-import type { Outage, SimulatedEtcd, Weaknesses } from './etcd.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { Hazard, SimulatedClient } from './client.ts';
+import type { Outage, SimulatedEtcd, Weaknesses } from './etcd.ts';
 
 export interface Victim {
   readonly etcd: SimulatedEtcd;

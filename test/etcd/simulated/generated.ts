@@ -1,13 +1,13 @@
 /** Runs one seed of a generated program (test/generated/) on the simulated etcd. */
 
-import { Prng } from '../../../src/base/prng.js';
-import type { EtcdOptions } from '../../../src/etcd/options.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import type { History } from '../../generated/history.js';
-import { programs } from '../../generated/programs.js';
-import { runProgram, storeSetupOf } from '../../generated/rounds.js';
-import { openSmallQueue } from '../../support/small-limits.js';
-import { etcdStage } from './stage.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { EtcdOptions } from '../../../src/etcd/options.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import type { History } from '../../generated/history.ts';
+import { programs } from '../../generated/programs.ts';
+import { runProgram, storeSetupOf } from '../../generated/rounds.ts';
+import { openSmallQueue } from '../../support/small-limits.ts';
+import { etcdStage } from './stage.ts';
 
 function drawOptions(prng: Prng): EtcdOptions {
   return {

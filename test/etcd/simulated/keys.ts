@@ -1,8 +1,8 @@
 /** Stores the keys of the simulated etcd with their history, and executes requests on them. */
 
-import type { Prng } from '../../../src/base/prng.js';
-import { nameOf } from '../../../src/etcd/key-space.js';
-import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import { nameOf } from '../../../src/etcd/key-space.ts';
+import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.ts';
 
 export type KeyValue = Received<'KeyValue'>;
 export type Event = { readonly type: 0 | 1; readonly kv: KeyValue };

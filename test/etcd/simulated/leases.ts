@@ -1,6 +1,6 @@
 /** Tracks the leases of the simulated etcd. As in etcd, only the leader knows when they expire. */
-import type { Clock, Timer } from '../../../src/base/time/clock.js';
-import { type Keys, leaseNotFound, refusal } from './keys.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.ts';
+import { type Keys, leaseNotFound, refusal } from './keys.ts';
 
 /** How often the leader checks for expired leases, and how many it revokes per check. */
 const lookMs = 500;

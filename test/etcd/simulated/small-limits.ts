@@ -1,6 +1,6 @@
 /** Lists the very small values that a seed may choose for the internal limits of an etcd store. */
-import type { EtcdLimits } from '../../../src/etcd/limits.js';
-import type { SmallValues } from '../../support/small-limits.js';
+import type { EtcdLimits } from '../../../src/etcd/limits.ts';
+import type { SmallValues } from '../../support/small-limits.ts';
 
 export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   pageBytesMax: [1, 100],

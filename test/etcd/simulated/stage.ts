@@ -1,19 +1,19 @@
 /** Sets up the simulated etcd inside one run of `simulate({ faults: 'none', size: 1 })`. */
 
-import { Prng } from '../../../src/base/prng.js';
-import { type Clock, sleep } from '../../../src/base/time/clock.js';
-import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
-import type { EtcdOptions } from '../../../src/etcd/options.js';
-import type { EtcdStore } from '../../../src/etcd/store.js';
-import { simulatedKey } from '../../../src/lab/sim/client.js';
-import { current } from '../../../src/lab/test/ambient/context.js';
-import type { Sim } from '../../../src/lab/test/sim.js';
-import type { Stage } from '../../generated/stage.js';
-import { drawLimits } from '../../support/small-limits.js';
-import { SimulatedClient } from './client.js';
-import { SimulatedEtcd, type Weaknesses } from './etcd.js';
-import { drawWeaknesses, type FaultName, faults } from './faults.js';
-import { smallEtcdLimits } from './small-limits.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { type Clock, sleep } from '../../../src/base/time/clock.ts';
+import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.ts';
+import type { EtcdOptions } from '../../../src/etcd/options.ts';
+import type { EtcdStore } from '../../../src/etcd/store.ts';
+import { simulatedKey } from '../../../src/lab/sim/client.ts';
+import { current } from '../../../src/lab/test/ambient/context.ts';
+import type { Sim } from '../../../src/lab/test/sim.ts';
+import type { Stage } from '../../generated/stage.ts';
+import { drawLimits } from '../../support/small-limits.ts';
+import { SimulatedClient } from './client.ts';
+import { SimulatedEtcd, type Weaknesses } from './etcd.ts';
+import { drawWeaknesses, type FaultName, faults } from './faults.ts';
+import { smallEtcdLimits } from './small-limits.ts';
 
 /** Settings that override the seed's random choices. */
 export interface EtcdPlan {

@@ -1,9 +1,9 @@
 /** Simulates the server side of one watch on an etcd member. */
 
-import type { Clock, Timer } from '../../../src/base/time/clock.js';
-import { nameOf } from '../../../src/etcd/key-space.js';
-import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
-import { type Applied, isIn, type Keys } from './keys.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.ts';
+import { nameOf } from '../../../src/etcd/key-space.ts';
+import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.ts';
+import { type Applied, isIn, type Keys } from './keys.ts';
 
 /** How often a lagging watch is served, and how many revisions it receives each time. */
 const catchUpMs = 100;

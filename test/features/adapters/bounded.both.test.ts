@@ -4,14 +4,14 @@
  * called chunks.
  */
 
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openStore, type Store } from '../../../src/index.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { allKeys, countAll, deleteAll } from '../../support/whole-store.js';
-import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openStore, type Store } from '../../../src/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { allKeys, countAll, deleteAll } from '../../support/whole-store.ts';
+import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.ts';
 import {
   freezeWallClock,
   hourMs,
@@ -20,7 +20,7 @@ import {
   oddKeys,
   onEachStore,
   soakOnEachStore,
-} from './stores.js';
+} from './stores.ts';
 
 const bytesMax = 2 ** 23;
 const options = { size: 1, threads: 0, requestTimeoutMs: 60_000 };

@@ -4,12 +4,12 @@
  */
 import test from 'ava';
 import { Keyv } from 'keyv';
-import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
-import { SessionStore } from '../../../src/features/adapters/express-session.js';
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openStore, type Store, type Transaction } from '../../../src/index.js';
+import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.ts';
+import { SessionStore } from '../../../src/features/adapters/express-session.ts';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { BalsaLevel } from '../../../src/features/adapters/level/index.ts';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { openStore, type Store, type Transaction } from '../../../src/index.ts';
 
 /** A counter that is kept in an adapter. */
 interface Counter {

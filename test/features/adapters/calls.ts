@@ -1,11 +1,11 @@
 /** Lists every asynchronous method of the adapters and the queue, with a sample call of each. */
-import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
-import { SessionStore } from '../../../src/features/adapters/express-session.js';
-import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.js';
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
+import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.ts';
+import { SessionStore } from '../../../src/features/adapters/express-session.ts';
+import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.ts';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { BalsaLevel } from '../../../src/features/adapters/level/index.ts';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.ts';
 
 export interface Subject {
   open(store, timeoutMs?: unknown): unknown;

@@ -5,7 +5,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { link, root, run, unpacked } from '../../package/project.js';
+import { link, root, run, unpacked } from '../../package/project.ts';
 
 /** Each entry point, its main export, and the peer dependency that it loads. */
 const entries = [

@@ -6,11 +6,11 @@
 
 import { once } from 'node:events';
 import test from 'ava';
-import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
-import { createCluster, type Store } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, times } from '../../support/soak.js';
-import { countAll } from '../../support/whole-store.js';
+import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.ts';
+import { createCluster, type Store } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, times } from '../../support/soak.ts';
+import { countAll } from '../../support/whole-store.ts';
 import {
   emptied,
   freezeWallClock,
@@ -19,7 +19,7 @@ import {
   oddKeys,
   onEachStore,
   startCounter,
-} from './stores.js';
+} from './stores.ts';
 
 function limiterOn(store: Store, windowMs = hourMs, namespace = 'default'): RateLimitStore {
   const limiter = new RateLimitStore(store, { namespace });

@@ -5,11 +5,11 @@
  */
 
 import test from 'ava';
-import { SessionStore } from '../../../src/features/adapters/express-session.js';
-import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.js';
-import { openStore } from '../../../src/index.js';
-import { soak, times } from '../../support/soak.js';
-import { countAll } from '../../support/whole-store.js';
+import { SessionStore } from '../../../src/features/adapters/express-session.ts';
+import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.ts';
+import { openStore } from '../../../src/index.ts';
+import { soak, times } from '../../support/soak.ts';
+import { countAll } from '../../support/whole-store.ts';
 import {
   checkExpiry,
   freezeWallClock,
@@ -17,7 +17,7 @@ import {
   nestedNamespaces,
   oddKeys,
   onEachStore,
-} from './stores.js';
+} from './stores.ts';
 
 function lasting(ms: number, fields: object = {}) {
   return { cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) }, ...fields };

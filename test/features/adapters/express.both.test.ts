@@ -7,11 +7,11 @@ import type { ExecutionContext } from 'ava';
 import express, { type Express } from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
-import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
-import { SessionStore } from '../../../src/features/adapters/express-session.js';
-import { openStore, type Store } from '../../../src/index.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.ts';
+import { SessionStore } from '../../../src/features/adapters/express-session.ts';
+import { openStore, type Store } from '../../../src/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 const hourMs = 3_600_000;
 let opening: Promise<Store> | undefined;

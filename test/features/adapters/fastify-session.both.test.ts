@@ -1,8 +1,8 @@
 /**
  * Tests that `FastifySessionStore` keeps a session alive when requests read it but never save it.
  */
-import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.js';
-import { freezeWallClock, hourMs, onEachStore } from './stores.js';
+import { FastifySessionStore } from '../../../src/features/adapters/fastify-session.ts';
+import { freezeWallClock, hourMs, onEachStore } from './stores.ts';
 
 onEachStore('reads renew a Fastify session whose cookie has no expiry time', async (t, store) => {
   const advance = freezeWallClock(t);

@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { addPackages, link, root, run, unpacked } from '../../package/project.js';
+import { addPackages, link, root, run, unpacked } from '../../package/project.ts';
 
 /** A request with `?hold` notifies the test after reading its session, and waits for a reply. */
 const app = `

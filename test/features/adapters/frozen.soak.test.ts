@@ -4,13 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { directoryOf } from '../../support/directory.js';
-import { adapters, callAdapters, callQueue, endingOf, notTimedOut } from './calls.js';
-import { startCounter } from './stores.js';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { adapters, callAdapters, callQueue, endingOf, notTimedOut } from './calls.ts';
+import { startCounter } from './stores.ts';
 
 const timeoutMs = 300;
 const etcd = etcdOfFile(quickEtcd);

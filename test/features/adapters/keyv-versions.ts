@@ -6,10 +6,10 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { Keyv } from 'keyv';
-import { KeyvStore, type KeyvStoreOptions } from '../../../src/features/adapters/keyv.js';
-import type { Store } from '../../../src/index.js';
-import { addPackages, emptyProject } from '../../package/project.js';
-import { onEachStore, soakOnEachStore } from './stores.js';
+import { KeyvStore, type KeyvStoreOptions } from '../../../src/features/adapters/keyv.ts';
+import type { Store } from '../../../src/index.ts';
+import { addPackages, emptyProject } from '../../package/project.ts';
+import { onEachStore, soakOnEachStore } from './stores.ts';
 
 const loaded = new Map<number, typeof Keyv>([[6, Keyv]]);
 

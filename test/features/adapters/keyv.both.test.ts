@@ -1,11 +1,11 @@
 /** Tests `KeyvStore`, the adapter for Keyv, in cases that Keyv's own test suite does not cover. */
 
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { jsonToValue, whenOpen } from '../../../src/features/adapters/namespace.js';
-import { openStore } from '../../../src/index.js';
-import { test, times } from '../../support/soak.js';
-import { countAll } from '../../support/whole-store.js';
-import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.js';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { jsonToValue, whenOpen } from '../../../src/features/adapters/namespace.ts';
+import { openStore } from '../../../src/index.ts';
+import { test, times } from '../../support/soak.ts';
+import { countAll } from '../../support/whole-store.ts';
+import { allDeleted, keyvOf, keyvOn, onEachKeyv } from './keyv-versions.ts';
 import {
   checkExpiry,
   freezeWallClock,
@@ -15,7 +15,7 @@ import {
   oddKeys,
   onEachStore,
   soakOnEachStore,
-} from './stores.js';
+} from './stores.ts';
 
 onEachKeyv(
   'clear() and iterator() cover only one namespace, also for a Keyv without a namespace',

@@ -4,17 +4,17 @@
  * that the write either has been applied or never will be.
  */
 import test, { type ExecutionContext } from 'ava';
-import { RaftError } from '../../../src/base/errors.js';
-import { SessionStore } from '../../../src/features/adapters/express-session.js';
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openStore } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
-import { Relay } from '../../etcd/relay.js';
-import { until } from '../../support/until.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { SessionStore } from '../../../src/features/adapters/express-session.ts';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { BalsaLevel } from '../../../src/features/adapters/level/index.ts';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.ts';
+import { Relay } from '../../etcd/relay.ts';
+import { until } from '../../support/until.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const writes = /^(?:Put|Txn)$/;

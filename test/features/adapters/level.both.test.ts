@@ -6,12 +6,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
-import { createCluster, openStore } from '../../../src/index.js';
-import { impostors } from '../../support/odd-objects.js';
-import { soak, times } from '../../support/soak.js';
-import { countAll } from '../../support/whole-store.js';
-import { nestedNamespaces, onEachStore } from './stores.js';
+import { BalsaLevel } from '../../../src/features/adapters/level/index.ts';
+import { createCluster, openStore } from '../../../src/index.ts';
+import { impostors } from '../../support/odd-objects.ts';
+import { soak, times } from '../../support/soak.ts';
+import { countAll } from '../../support/whole-store.ts';
+import { nestedNamespaces, onEachStore } from './stores.ts';
 
 const shared = { namespace: 'default' };
 const binary = { ...shared, keyEncoding: 'buffer', valueEncoding: 'buffer' };

@@ -4,13 +4,13 @@
  */
 import { rateLimit } from 'express-rate-limit';
 import { Keyv, KeyvBridgeAdapter } from 'keyv';
-import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.js';
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { BalsaLevel } from '../../../src/features/adapters/level/index.js';
-import { jsonToValue, valueToJson, whenOpen } from '../../../src/features/adapters/namespace.js';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { keyvOf } from './keyv-versions.js';
-import { hourMs, listOf, onEachStore, soakOnEachStore } from './stores.js';
+import { RateLimitStore } from '../../../src/features/adapters/express-rate-limit.ts';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { BalsaLevel } from '../../../src/features/adapters/level/index.ts';
+import { jsonToValue, valueToJson, whenOpen } from '../../../src/features/adapters/namespace.ts';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { keyvOf } from './keyv-versions.ts';
+import { hourMs, listOf, onEachStore, soakOnEachStore } from './stores.ts';
 
 const unnamed = {
   code: 'RAFT_INVALID_OPTION',

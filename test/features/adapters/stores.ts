@@ -6,11 +6,11 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
-import { openStore, type Store } from '../../../src/index.js';
-import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { sized, soak } from '../../support/soak.js';
-import { allEntries, allRanges, deleteAll } from '../../support/whole-store.js';
+import { openStore, type Store } from '../../../src/index.ts';
+import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { sized, soak } from '../../support/soak.ts';
+import { allEntries, allRanges, deleteAll } from '../../support/whole-store.ts';
 
 export const hourMs = 3_600_000;
 

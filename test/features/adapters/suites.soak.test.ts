@@ -8,8 +8,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
-import { addPackages, installed, run } from '../../package/project.js';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.ts';
+import { addPackages, installed, run } from '../../package/project.ts';
 
 const opening = `
 const { url, splitBatches } = require('./store.json');

@@ -5,9 +5,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import * as queueEntry from '../../../src/features/queue/index.js';
-import { openStore, RaftError } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
+import * as queueEntry from '../../../src/features/queue/index.ts';
+import { openStore, RaftError } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
 import {
   adapters,
   callAdapters,
@@ -17,7 +17,7 @@ import {
   notTimedOut,
   queue,
   queueFunctions,
-} from './calls.js';
+} from './calls.ts';
 
 const { openQueue } = queueEntry;
 const timeoutMs = 1_000;

@@ -8,11 +8,11 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openStore } from '../../../src/index.js';
-import { addPackages, emptyProject, link, root, run, unpacked } from '../../package/project.js';
-import { until } from '../../support/until.js';
-import { countAll } from '../../support/whole-store.js';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { addPackages, emptyProject, link, root, run, unpacked } from '../../package/project.ts';
+import { until } from '../../support/until.ts';
+import { countAll } from '../../support/whole-store.ts';
 import {
   checkExpiry,
   freezeWallClock,
@@ -20,7 +20,7 @@ import {
   nestedNamespaces,
   oddKeys,
   onEachStore,
-} from './stores.js';
+} from './stores.ts';
 
 let createStorage: (options: object) => object;
 

@@ -7,11 +7,11 @@ import { EventEmitter, once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
-import { openStore, RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
-import { countAll } from '../../support/whole-store.js';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.ts';
+import { openStore, RaftError } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
+import { countAll } from '../../support/whole-store.ts';
 
 const options = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const refused = { code: 'RAFT_INVALID_OPTION' };

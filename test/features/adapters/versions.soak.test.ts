@@ -8,13 +8,13 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { KeyvBridgeAdapter as Bridge, Keyv } from 'keyv';
-import { frameworkMajors } from '../../../src/features/adapters/framework-version.js';
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import type { Store } from '../../../src/index.js';
-import { addPackages, link, root, run, unpacked } from '../../package/project.js';
-import { allKeys, countAll } from '../../support/whole-store.js';
-import { keyvOf } from './keyv-versions.js';
-import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
+import { frameworkMajors } from '../../../src/features/adapters/framework-version.ts';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import type { Store } from '../../../src/index.ts';
+import { addPackages, link, root, run, unpacked } from '../../package/project.ts';
+import { allKeys, countAll } from '../../support/whole-store.ts';
+import { keyvOf } from './keyv-versions.ts';
+import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.ts';
 
 const refused = { code: 'RAFT_INVALID_OPTION' };
 

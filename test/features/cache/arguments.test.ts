@@ -4,10 +4,10 @@
  */
 
 import test from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { countAll } from '../../support/whole-store.js';
-import { codeOf } from '../queue/helpers.js';
-import { cacheOf, keysOf, storeOf } from './helpers.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { countAll } from '../../support/whole-store.ts';
+import { codeOf } from '../queue/helpers.ts';
+import { cacheOf, keysOf, storeOf } from './helpers.ts';
 
 const bytesMax = 10_000;
 

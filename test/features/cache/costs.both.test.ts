@@ -8,17 +8,17 @@
  */
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { writtenBytes } from '../../../benchmarks/jobs/cache-writes.js';
-import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.js';
-import { UsageCounters } from '../../../src/features/cache/format/usage-counters.js';
-import { openCache } from '../../../src/features/cache/index.js';
-import { cacheOverviewOf, spaceOf } from '../../../src/features/cache/overview.js';
-import { usageOf } from '../../../src/features/shared/usage.js';
-import { connect, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { freezeWallClock, hourMs } from '../adapters/stores.js';
+import { writtenBytes } from '../../../benchmarks/jobs/cache-writes.ts';
+import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.ts';
+import { UsageCounters } from '../../../src/features/cache/format/usage-counters.ts';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { cacheOverviewOf, spaceOf } from '../../../src/features/cache/overview.ts';
+import { usageOf } from '../../../src/features/shared/usage.ts';
+import { connect, openStore } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { freezeWallClock, hourMs } from '../adapters/stores.ts';
 import {
   cacheOf,
   hitsOf,
@@ -28,7 +28,7 @@ import {
   storedBytes,
   storeOf,
   virtually,
-} from './helpers.js';
+} from './helpers.ts';
 
 test.serial(
   'a miss writes at most three times the bytes of a plain set(), and a hit at most a tenth @slow',

@@ -4,17 +4,17 @@
  * passed to `getOrLoad()`, and a handle is one result of `openCache()`.
  */
 
-import { openCache } from '../../../src/features/cache/index.js';
-import { countAll } from '../../support/whole-store.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { countAll } from '../../support/whole-store.ts';
 import {
   freezeWallClock,
   hourMs,
   nestedNamespaces,
   oddKeys,
   onEachStore,
-} from '../adapters/stores.js';
-import { gate } from '../queue/helpers.js';
-import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes } from './helpers.js';
+} from '../adapters/stores.ts';
+import { gate } from '../queue/helpers.ts';
+import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes } from './helpers.ts';
 
 const shared = { a: 1 };
 const values = [

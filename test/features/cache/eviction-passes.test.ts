@@ -8,17 +8,17 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { StoreCache } from '../../../src/features/cache/cache.js';
-import { isEvictionRunning } from '../../../src/features/cache/capacity/eviction-pass.js';
-import { EvictionScan } from '../../../src/features/cache/capacity/eviction-scan.js';
+import { StoreCache } from '../../../src/features/cache/cache.ts';
+import { isEvictionRunning } from '../../../src/features/cache/capacity/eviction-pass.ts';
+import { EvictionScan } from '../../../src/features/cache/capacity/eviction-scan.ts';
 import {
   UsageCounters,
   usageCountersBytes,
-} from '../../../src/features/cache/format/usage-counters.js';
-import { cacheLimits } from '../../../src/features/cache/limits.js';
-import { spaceOf } from '../../../src/features/cache/overview.js';
-import { until } from '../../support/until.js';
-import { cacheOf, hitsOf, keysOf, setAll, storeOf, virtually } from './helpers.js';
+} from '../../../src/features/cache/format/usage-counters.ts';
+import { cacheLimits } from '../../../src/features/cache/limits.ts';
+import { spaceOf } from '../../../src/features/cache/overview.ts';
+import { until } from '../../support/until.ts';
+import { cacheOf, hitsOf, keysOf, setAll, storeOf, virtually } from './helpers.ts';
 
 const bytesMax = 500_000;
 const limits = { ...cacheLimits, pageRecords: 10, poolRecords: 40 };

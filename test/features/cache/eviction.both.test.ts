@@ -3,15 +3,15 @@
  * one result of `openCache`, and usually represents a separate process.
  */
 
-import { StoreCache } from '../../../src/features/cache/cache.js';
-import { openCache } from '../../../src/features/cache/index.js';
-import { cacheLimits } from '../../../src/features/cache/limits.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { countAll } from '../../support/whole-store.js';
-import { freezeWallClock, hourMs } from '../adapters/stores.js';
-import { codeOf } from '../queue/helpers.js';
-import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.js';
+import { StoreCache } from '../../../src/features/cache/cache.ts';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { cacheLimits } from '../../../src/features/cache/limits.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { countAll } from '../../support/whole-store.ts';
+import { freezeWallClock, hourMs } from '../adapters/stores.ts';
+import { codeOf } from '../queue/helpers.ts';
+import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.ts';
 
 const bytesMax = 200_000;
 

@@ -1,8 +1,8 @@
 /** Provides the stores, caches and measurements that the cache tests share. */
-import { openCache } from '../../../src/features/cache/index.js';
-import { openStore } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { codecs } from '../../../src/protocol/codecs.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { codecs } from '../../../src/protocol/codecs.ts';
 
 export const mebibyte = 2 ** 20;
 

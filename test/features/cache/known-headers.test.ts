@@ -7,14 +7,14 @@
  * of the keys.
  */
 import test from 'ava';
-import { StoreCache } from '../../../src/features/cache/cache.js';
-import { EvictionScan } from '../../../src/features/cache/capacity/eviction-scan.js';
-import { KnownHeaders } from '../../../src/features/cache/capacity/known-headers.js';
-import { CacheKeys } from '../../../src/features/cache/format/keys.js';
-import { CacheSpace } from '../../../src/features/cache/format/space.js';
-import { cacheLimits } from '../../../src/features/cache/limits.js';
-import { traitsOf } from '../../../src/features/shared/traits.js';
-import { cacheOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.js';
+import { StoreCache } from '../../../src/features/cache/cache.ts';
+import { EvictionScan } from '../../../src/features/cache/capacity/eviction-scan.ts';
+import { KnownHeaders } from '../../../src/features/cache/capacity/known-headers.ts';
+import { CacheKeys } from '../../../src/features/cache/format/keys.ts';
+import { CacheSpace } from '../../../src/features/cache/format/space.ts';
+import { cacheLimits } from '../../../src/features/cache/limits.ts';
+import { traitsOf } from '../../../src/features/shared/traits.ts';
+import { cacheOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.ts';
 
 /** Wraps a store, and records the entries whose values a scan or `entry` returns. */
 function observed(store, { dropsArguments = false } = {}) {

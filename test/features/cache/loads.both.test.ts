@@ -8,9 +8,9 @@
  * tags.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { soak, test } from '../../support/soak.js';
-import { codeOf, gate } from '../queue/helpers.js';
-import { cacheOf, keysOf, storeOf, virtually } from './helpers.js';
+import { soak, test } from '../../support/soak.ts';
+import { codeOf, gate } from '../queue/helpers.ts';
+import { cacheOf, keysOf, storeOf, virtually } from './helpers.ts';
 
 const never = () => new Promise(() => {});
 

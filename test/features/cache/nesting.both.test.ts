@@ -2,10 +2,10 @@
  * Tests cache calls that are made inside a transaction callback, or inside the load function that
  * is passed to `getOrLoad()`. A handle is one result of `openCache()`.
  */
-import { outside } from '../../../src/api/call-context.js';
-import { codeOf, gate } from '../../api/suite/stage.js';
-import { onTextStores } from '../adapters/stores.js';
-import { cacheOf } from './helpers.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { codeOf, gate } from '../../api/suite/stage.ts';
+import { onTextStores } from '../adapters/stores.ts';
+import { cacheOf } from './helpers.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 

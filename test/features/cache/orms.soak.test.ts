@@ -6,9 +6,9 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
-import { addPackages, emptyProject } from '../../package/project.js';
-import { allEntries } from '../../support/whole-store.js';
-import { cacheOf, storeOf } from './helpers.js';
+import { addPackages, emptyProject } from '../../package/project.ts';
+import { allEntries } from '../../support/whole-store.ts';
+import { cacheOf, storeOf } from './helpers.ts';
 
 async function load(t, name: string) {
   t.timeout(300_000);

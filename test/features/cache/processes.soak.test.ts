@@ -2,12 +2,12 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import ava from 'ava';
-import { urlOf, withEtcd } from '../../etcd/members.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { etcdOf } from '../queue/fixtures/etcd.js';
-import { Fleet } from '../queue/fixtures/fleet.js';
-import { mebibyte } from './helpers.js';
+import { urlOf, withEtcd } from '../../etcd/members.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { etcdOf } from '../queue/fixtures/etcd.ts';
+import { Fleet } from '../queue/fixtures/fleet.ts';
+import { mebibyte } from './helpers.ts';
 
 const bytesMax = 3 * mebibyte;
 const patient = { retry: true, requestTimeoutMs: 60_000 };

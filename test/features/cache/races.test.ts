@@ -8,9 +8,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { storedBytes } from './helpers.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { storedBytes } from './helpers.ts';
 
 const quietly = { seed: 1, size: 1, faults: 'none', shrink: false } as const;
 

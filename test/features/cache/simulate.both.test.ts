@@ -6,12 +6,12 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openCache } from '../../../src/features/cache/index.js';
-import { lanesOf } from '../../../src/lab/recording/lanes.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { failureOf } from '../../lab/test/programs.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { lanesOf } from '../../../src/lab/recording/lanes.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { failureOf } from '../../lab/test/programs.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const quickly = { seed: 1, faults: 'none', shrink: false };
 const pagesOf = (store, options = {}) => openCache(store, 'pages', { bytesMax: 4_000, ...options });

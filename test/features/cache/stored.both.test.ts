@@ -6,15 +6,15 @@
  * `fixtures/stored/` contains the stored values for each codec, encoded as Latin-1.
  */
 import { readFileSync } from 'node:fs';
-import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.js';
-import { UsageCounters } from '../../../src/features/cache/format/usage-counters.js';
-import { openCache } from '../../../src/features/cache/index.js';
-import { readConvertedCounters } from '../../../src/features/cache/old-layout.js';
-import { spaceOf } from '../../../src/features/cache/overview.js';
-import { usageOf } from '../../../src/features/shared/usage.js';
-import { codecs } from '../../../src/protocol/codecs.js';
-import { soak, test } from '../../support/soak.js';
-import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.js';
+import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.ts';
+import { UsageCounters } from '../../../src/features/cache/format/usage-counters.ts';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { readConvertedCounters } from '../../../src/features/cache/old-layout.ts';
+import { spaceOf } from '../../../src/features/cache/overview.ts';
+import { usageOf } from '../../../src/features/shared/usage.ts';
+import { codecs } from '../../../src/protocol/codecs.ts';
+import { soak, test } from '../../support/soak.ts';
+import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.ts';
 
 const path = new URL('../../../../test/features/cache/fixtures/stored/v1.json', import.meta.url);
 const writtenAtMs = 1_800_000_000_000;

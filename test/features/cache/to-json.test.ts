@@ -2,9 +2,9 @@
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { copyOf, pack } from '../../../src/features/cache/format/payload.js';
-import { outline } from '../../protocol/values.js';
-import { cacheOf, storeOf } from './helpers.js';
+import { copyOf, pack } from '../../../src/features/cache/format/payload.ts';
+import { outline } from '../../protocol/values.ts';
+import { cacheOf, storeOf } from './helpers.ts';
 
 class User {
   passwordHash = 'SECRET';

@@ -7,10 +7,10 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue, type Worker } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { until } from '../../support/until.js';
-import { gate, untilAbort, virtually } from './helpers.js';
+import { openQueue, type Worker } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { until } from '../../support/until.ts';
+import { gate, untilAbort, virtually } from './helpers.ts';
 
 /**
  * Starts a handler that finishes its job and awaits `goOn`, and then revokes the worker's lease.

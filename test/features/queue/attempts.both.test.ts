@@ -8,10 +8,10 @@
 
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { outside } from '../../../src/api/call-context.js';
-import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
-import { test } from '../../support/soak.js';
-import { codeOf, drainedSoon, gate, none, untilAbort, virtually } from './helpers.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { openQueue, PermanentError } from '../../../src/features/queue/index.ts';
+import { test } from '../../support/soak.ts';
+import { codeOf, drainedSoon, gate, none, untilAbort, virtually } from './helpers.ts';
 
 const ignore = () => {};
 

@@ -1,8 +1,8 @@
 /** Tests that code that awaits a worker's event runs before the worker starts its next job. */
 import { once } from 'node:events';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { hangMs } from '../../support/hang.js';
-import { hourMs, onEachStore } from '../adapters/stores.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { hangMs } from '../../support/hang.ts';
+import { hourMs, onEachStore } from '../adapters/stores.ts';
 
 const fail = () => Promise.reject(new Error('no'));
 

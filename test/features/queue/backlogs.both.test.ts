@@ -7,13 +7,13 @@
  * limit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { fill, runBacklog } from '../../generated/queue/backlog.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak } from '../../support/soak.js';
-import { upTo } from './cases.js';
-import { none, untilAbort } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { fill, runBacklog } from '../../generated/queue/backlog.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak } from '../../support/soak.ts';
+import { upTo } from './cases.ts';
+import { none, untilAbort } from './helpers.ts';
 
 const plain = {
   ...{ store: 'roomy', jobs: 400, workers: 12, concurrency: 2, groups: 0, priorities: 1 },

@@ -4,14 +4,14 @@
  */
 import { once } from 'node:events';
 import { Keyv } from 'keyv';
-import { KeyvStore } from '../../../src/features/adapters/keyv.js';
-import { openCache } from '../../../src/features/cache/index.js';
-import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
-import { outside } from '../../../src/index.js';
-import { detours } from '../../api/suite/detours.js';
-import { hangMs } from '../../support/hang.js';
-import { onTextStores } from '../adapters/stores.js';
-import { codeOf, drained, gate, none } from './helpers.js';
+import { KeyvStore } from '../../../src/features/adapters/keyv.ts';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.ts';
+import { outside } from '../../../src/index.ts';
+import { detours } from '../../api/suite/detours.ts';
+import { hangMs } from '../../support/hang.ts';
+import { onTextStores } from '../adapters/stores.ts';
+import { codeOf, drained, gate, none } from './helpers.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 const cacheOptions = { bytesMax: 2 ** 20, storeWaitMs: hangMs };

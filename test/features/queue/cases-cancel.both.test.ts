@@ -4,10 +4,10 @@
  * later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PermanentError } from '../../../src/features/queue/index.js';
-import { soak } from '../../support/soak.js';
-import { endOf, hourMs, kept, settle, staged, upTo } from './cases.js';
-import { gate, none, untilAbort } from './helpers.js';
+import { PermanentError } from '../../../src/features/queue/index.ts';
+import { soak } from '../../support/soak.ts';
+import { endOf, hourMs, kept, settle, staged, upTo } from './cases.ts';
+import { gate, none, untilAbort } from './helpers.ts';
 
 const reactions = {
   throws: () => Promise.reject(new Error('cleanup has failed')),

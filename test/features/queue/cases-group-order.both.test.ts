@@ -7,9 +7,9 @@
  * learn of new jobs through a watch.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { soak } from '../../support/soak.js';
-import { endOf, hourMs, peakOf, settle, staged } from './cases.js';
-import { gate, none, otherKeysOf, untilAbort } from './helpers.js';
+import { soak } from '../../support/soak.ts';
+import { endOf, hourMs, peakOf, settle, staged } from './cases.ts';
+import { gate, none, otherKeysOf, untilAbort } from './helpers.ts';
 
 const group = 'g';
 const wide = { concurrency: 4 };

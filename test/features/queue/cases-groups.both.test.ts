@@ -3,10 +3,10 @@
  * queues. Titles name the source of a case.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PermanentError } from '../../../src/features/queue/index.js';
-import { soak } from '../../support/soak.js';
-import { hourMs, peakOf, settle, staged, upTo } from './cases.js';
-import { gate, none, untilAbort } from './helpers.js';
+import { PermanentError } from '../../../src/features/queue/index.ts';
+import { soak } from '../../support/soak.ts';
+import { hourMs, peakOf, settle, staged, upTo } from './cases.ts';
+import { gate, none, untilAbort } from './helpers.ts';
 
 const wide = { concurrency: 8 };
 const group = 'g';

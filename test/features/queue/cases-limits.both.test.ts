@@ -5,10 +5,10 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listQueues } from '../../../src/features/queue/index.js';
-import { soak } from '../../support/soak.js';
-import { densestOf, hourMs, peakOf, settle, staged, upTo } from './cases.js';
-import { none, untilAbort } from './helpers.js';
+import { listQueues } from '../../../src/features/queue/index.ts';
+import { soak } from '../../support/soak.ts';
+import { densestOf, hourMs, peakOf, settle, staged, upTo } from './cases.ts';
+import { none, untilAbort } from './helpers.ts';
 
 const wide = { concurrency: 8 };
 /** A start is counted when the job is claimed, which is up to this long before its handler runs. */

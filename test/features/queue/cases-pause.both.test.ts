@@ -3,10 +3,10 @@
  * Titles name the source of a case.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PermanentError } from '../../../src/features/queue/index.js';
-import { soak, test } from '../../support/soak.js';
-import { endOf, hourMs, kept, settle, staged, upTo } from './cases.js';
-import { gate, none, untilAbort } from './helpers.js';
+import { PermanentError } from '../../../src/features/queue/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { endOf, hourMs, kept, settle, staged, upTo } from './cases.ts';
+import { gate, none, untilAbort } from './helpers.ts';
 
 test.serial(
   'failed jobs that are retried while the queue is paused all run after resume() (Bull 2540)',

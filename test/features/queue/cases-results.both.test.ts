@@ -4,9 +4,9 @@
  * `keepMs`. A handler can snooze its job, to run it again later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { soak, test } from '../../support/soak.js';
-import { endOf, hourMs, kept, settle, staged, upTo } from './cases.js';
-import { gate, none, untilAbort } from './helpers.js';
+import { soak, test } from '../../support/soak.ts';
+import { endOf, hourMs, kept, settle, staged, upTo } from './cases.ts';
+import { gate, none, untilAbort } from './helpers.ts';
 
 soak(
   "result() returns a short job's result whether it is called before, during or after the run (BullMQ 383, Bull 1906)",

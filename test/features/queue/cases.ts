@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
-import { drainedSoon, virtually } from './helpers.js';
+import { drainedSoon, virtually } from './helpers.ts';
 
 export const hourMs = 3_600_000;
 export const kept = { keepMs: hourMs };

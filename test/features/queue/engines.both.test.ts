@@ -1,11 +1,11 @@
 /** Tests the basic behavior of a queue on each kind of store and with each codec. */
 
 import { once } from 'node:events';
-import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
-import { until } from '../../support/until.js';
-import { allKeys } from '../../support/whole-store.js';
-import { hourMs, listOf, onEachStore } from '../adapters/stores.js';
-import { drained, gate, none } from './helpers.js';
+import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.ts';
+import { until } from '../../support/until.ts';
+import { allKeys } from '../../support/whole-store.ts';
+import { hourMs, listOf, onEachStore } from '../adapters/stores.ts';
+import { drained, gate, none } from './helpers.ts';
 
 const fail = () =>
   Promise.reject(Object.assign(new TypeError('no mail server'), { code: 'EDOWN' }));

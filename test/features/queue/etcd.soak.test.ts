@@ -4,14 +4,14 @@
  * The queue's job counts are spread over several counter keys, so that transactions don't conflict.
  */
 
-import { openQueue } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { ask, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
-import { trials } from '../../support/seeds.js';
-import { until } from '../../support/until.js';
-import { etcdOf } from './fixtures/etcd.js';
-import { Fleet } from './fixtures/fleet.js';
-import { drained, gate, none } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { ask, quickEtcd, urlOf, withEtcd } from '../../etcd/members.ts';
+import { trials } from '../../support/seeds.ts';
+import { until } from '../../support/until.ts';
+import { etcdOf } from './fixtures/etcd.ts';
+import { Fleet } from './fixtures/fleet.ts';
+import { drained, gate, none } from './helpers.ts';
 
 const three = {
   size: 3,

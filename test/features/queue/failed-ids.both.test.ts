@@ -1,10 +1,10 @@
 /** Tests that a failed job gives its id to the next job that is added with it, and is kept. */
 import { mock } from 'node:test';
-import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
-import { JobWriter } from '../../../src/features/queue/writer.js';
-import { RaftError } from '../../../src/index.js';
-import { onEachStore, soakOnEachStore } from '../adapters/stores.js';
-import { drained, none } from './helpers.js';
+import { openQueue, PermanentError } from '../../../src/features/queue/index.ts';
+import { JobWriter } from '../../../src/features/queue/writer.ts';
+import { RaftError } from '../../../src/index.ts';
+import { onEachStore, soakOnEachStore } from '../adapters/stores.ts';
+import { drained, none } from './helpers.ts';
 
 const ways = {
   'add()': (queue, _store, data, id) => queue.add(data, { id }),

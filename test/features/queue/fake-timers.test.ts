@@ -1,8 +1,8 @@
 /** Tests the timers of a queue worker when a test installs and removes fake timers. */
 import test from 'ava';
-import { Task } from '../../../src/features/queue/worker/task.js';
-import { startTimer } from '../../../src/features/shared/ambient.js';
-import { gate } from './helpers.js';
+import { Task } from '../../../src/features/queue/worker/task.ts';
+import { startTimer } from '../../../src/features/shared/ambient.ts';
+import { gate } from './helpers.ts';
 
 /** Runs code with fake global timers that never fire. */
 function withFakes<T>(run: () => T): T {

@@ -4,12 +4,12 @@
  * jobs run at a time, and `startsMax` is a rate limit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { trials } from '../../support/seeds.js';
-import { until } from '../../support/until.js';
-import { kept, peakOf, upTo } from './cases.js';
-import { etcd, shared } from './fixtures/engines.js';
-import type { Fleet, Member } from './fixtures/fleet.js';
-import { none } from './helpers.js';
+import { trials } from '../../support/seeds.ts';
+import { until } from '../../support/until.ts';
+import { kept, peakOf, upTo } from './cases.ts';
+import { etcd, shared } from './fixtures/engines.ts';
+import type { Fleet, Member } from './fixtures/fleet.ts';
+import { none } from './helpers.ts';
 
 const patient = { attemptsMax: 1_000, backoffMs: 5 };
 

@@ -3,12 +3,12 @@
  * store's limits. `job.finish()` commits a handler's writes together with the job's completion.
  */
 
-import { openQueue } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { drained, gate, none } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { drained, gate, none } from './helpers.ts';
 
 const storeBytesMax = 64 * 1_024;
 const overloaded = { code: 'RAFT_OVERLOADED' };

@@ -6,9 +6,9 @@
  * with the same id. A handler snoozes a job to run it again later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PermanentError } from '../../../src/features/queue/index.js';
-import { soak, test } from '../../support/soak.js';
-import { drainedSoon, gate, none, noting, otherKeysOf, virtually } from './helpers.js';
+import { PermanentError } from '../../../src/features/queue/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { drainedSoon, gate, none, noting, otherKeysOf, virtually } from './helpers.ts';
 
 test('a group keeps its order across retries and snoozes, and continues after a failed job', (t) =>
   virtually(async ({ queue, store }) => {

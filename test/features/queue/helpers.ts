@@ -1,10 +1,10 @@
 /** Provides the setup, waits and spies that the queue tests share. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue, type Queue } from '../../../src/features/queue/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { until } from '../../support/until.js';
-import { allKeys } from '../../support/whole-store.js';
+import { openQueue, type Queue } from '../../../src/features/queue/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { until } from '../../support/until.ts';
+import { allKeys } from '../../support/whole-store.ts';
 
 export const none = { waiting: 0, delayed: 0, active: 0, failed: 0 };
 

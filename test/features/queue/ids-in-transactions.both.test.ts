@@ -6,15 +6,15 @@
  * id. It has a separate key, which the check must also take into account.
  */
 
-import { outside } from '../../../src/api/call-context.js';
-import { commitAll } from '../../../src/features/queue/changes.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { JobStore } from '../../../src/features/queue/job-store.js';
-import { prefixOf, successorPath } from '../../../src/features/queue/keys.js';
-import { traitsOf } from '../../../src/features/shared/traits.js';
-import { until } from '../../support/until.js';
-import { hourMs, onEachStore } from '../adapters/stores.js';
-import { upTo } from './cases.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { commitAll } from '../../../src/features/queue/changes.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { JobStore } from '../../../src/features/queue/job-store.ts';
+import { prefixOf, successorPath } from '../../../src/features/queue/keys.ts';
+import { traitsOf } from '../../../src/features/shared/traits.ts';
+import { until } from '../../support/until.ts';
+import { hourMs, onEachStore } from '../adapters/stores.ts';
+import { upTo } from './cases.ts';
 
 /** The only key of an id after its job has completed and before its successor takes over. */
 const successorKey = `${prefixOf('q')}${successorPath}a`;

@@ -4,8 +4,8 @@
  * number of writes that `finish()` can make.
  */
 import test from 'ava';
-import { settle, staged, upTo } from './cases.js';
-import { otherKeysOf } from './helpers.js';
+import { settle, staged, upTo } from './cases.ts';
+import { otherKeysOf } from './helpers.ts';
 
 test.serial(
   'finish() can make as many writes in the last attempt as in earlier ones, and leaves no extra key @slow',

@@ -5,10 +5,10 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { settle, upTo } from './cases.js';
-import { gate, virtually } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { settle, upTo } from './cases.ts';
+import { gate, virtually } from './helpers.ts';
 
 test('every worker starts a job when a rate limit is removed just after a job is added @slow', async (t) => {
   await simulateEach({ seeds: [1], faults: 'none', shrink: false }, async ({ cluster }) => {

@@ -4,9 +4,9 @@
  * been waiting. The jobs of a group run one at a time, in order.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
-import { soak, test } from '../../support/soak.js';
-import { drainedSoon, gate, untilAbort, virtually } from './helpers.js';
+import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { drainedSoon, gate, untilAbort, virtually } from './helpers.ts';
 
 const fail = () => sleep(5).then(() => Promise.reject(new Error('no')));
 const failedIn = async (queue) => (await queue.jobs('failed')).jobs.map(({ data }) => data[0]);

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { gate, none, virtually } from './helpers.js';
+import { gate, none, virtually } from './helpers.ts';
 
 test.serial(
   'finish() succeeds although an older transaction in the same process has read its job as missing',

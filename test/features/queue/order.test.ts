@@ -1,8 +1,8 @@
 /** Tests that jobs keep their insertion order when one producer's responses are slow. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
 
 test.serial(
   'a job from a slow producer is ordered after the jobs that others added while it was reading',

@@ -3,7 +3,7 @@
  * worker.
  */
 import test from 'ava';
-import { staged } from './cases.js';
+import { staged } from './cases.ts';
 
 const readOnly = ['constructor', 'signal', 'finish'];
 

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { changeFailedJobs } from '../../../src/features/queue/bulk.js';
-import { gate, virtually } from './helpers.js';
+import { changeFailedJobs } from '../../../src/features/queue/bulk.ts';
+import { gate, virtually } from './helpers.ts';
 
 const { signal } = new AbortController();
 

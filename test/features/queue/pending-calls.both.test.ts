@@ -1,10 +1,10 @@
 /** Tests queue calls inside a transaction callback that are not awaited, or that omit `{ tx }`. */
 
 import { once } from 'node:events';
-import { outside } from '../../../src/api/call-context.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { codeOf } from '../../api/suite/stage.js';
-import { onTextStores } from '../adapters/stores.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { codeOf } from '../../api/suite/stage.ts';
+import { onTextStores } from '../adapters/stores.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 

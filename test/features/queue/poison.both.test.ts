@@ -5,9 +5,9 @@
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { soak } from '../../support/soak.js';
-import { codeOf, otherKeysOf, virtually } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { soak } from '../../support/soak.ts';
+import { codeOf, otherKeysOf, virtually } from './helpers.ts';
 
 /** Restarts a process with a worker on each queue, until all jobs have ended. */
 async function survive({ sim, store }, names: string[], run) {

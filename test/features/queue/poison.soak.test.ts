@@ -2,9 +2,9 @@
  * Tests poison jobs that kill their process with SIGKILL, which a supervisor restarts. Only the
  * poison jobs may fail.
  */
-import { upTo } from './cases.js';
-import { etcd, shared } from './fixtures/engines.js';
-import type { Fleet, Member } from './fixtures/fleet.js';
+import { upTo } from './cases.ts';
+import { etcd, shared } from './fixtures/engines.ts';
+import type { Fleet, Member } from './fixtures/fleet.ts';
 
 /**
  * Harmless jobs run for longer than the one second by which retries after a crash are staggered.

@@ -12,16 +12,16 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import ava from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { createCluster, openStore } from '../../../src/index.js';
-import { urlOf, withEtcd } from '../../etcd/members.js';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
-import { trials } from '../../support/seeds.js';
-import { until } from '../../support/until.js';
-import { etcdOf } from './fixtures/etcd.js';
-import { Fleet, type Member } from './fixtures/fleet.js';
-import { drained, gate, none } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { createCluster, openStore } from '../../../src/index.ts';
+import { urlOf, withEtcd } from '../../etcd/members.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
+import { trials } from '../../support/seeds.ts';
+import { until } from '../../support/until.ts';
+import { etcdOf } from './fixtures/etcd.ts';
+import { Fleet, type Member } from './fixtures/fleet.ts';
+import { drained, gate, none } from './helpers.ts';
 
 const test = ava.serial;
 /** Longer than any test, which proves that a takeover did not wait for a lease to expire. */

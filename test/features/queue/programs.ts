@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { codecs } from '../../../src/protocol/codecs.js';
-import { drainedSoon, gate, none } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { codecs } from '../../../src/protocol/codecs.ts';
+import { drainedSoon, gate, none } from './helpers.ts';
 
 export const faults = ['all', 'etcd'];
 const ignore = () => {};

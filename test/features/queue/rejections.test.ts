@@ -6,11 +6,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import test from 'ava';
-import { listQueues, openQueue } from '../../../src/features/queue/index.js';
-import { jobErrorOf } from '../../../src/features/queue/records.js';
-import { openStore } from '../../../src/index.js';
-import { countAll } from '../../support/whole-store.js';
-import { gate } from './helpers.js';
+import { listQueues, openQueue } from '../../../src/features/queue/index.ts';
+import { jobErrorOf } from '../../../src/features/queue/records.ts';
+import { openStore } from '../../../src/index.ts';
+import { countAll } from '../../support/whole-store.ts';
+import { gate } from './helpers.ts';
 
 const open = () => openStore({ threads: 0, size: 1, requestTimeoutMs: 60_000 });
 

@@ -4,14 +4,14 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { moved } from '../../../src/features/queue/changes.js';
-import { edit } from '../../../src/features/queue/edits.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { JobStore } from '../../../src/features/queue/job-store.js';
-import { traitsOf } from '../../../src/features/shared/traits.js';
-import { until } from '../../support/until.js';
-import { hourMs, onEachStore } from '../adapters/stores.js';
-import { virtually } from './helpers.js';
+import { moved } from '../../../src/features/queue/changes.ts';
+import { edit } from '../../../src/features/queue/edits.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { JobStore } from '../../../src/features/queue/job-store.ts';
+import { traitsOf } from '../../../src/features/shared/traits.ts';
+import { until } from '../../support/until.ts';
+import { hourMs, onEachStore } from '../adapters/stores.ts';
+import { virtually } from './helpers.ts';
 
 /** Replaces a running job whose worker is dead. */
 async function replaceActive(store) {

@@ -8,10 +8,10 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { fill } from '../../generated/queue/backlog.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { kept, upTo } from './cases.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { fill } from '../../generated/queue/backlog.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { kept, upTo } from './cases.ts';
 
 const sizes = { storeBytesMax: 2 ** 19 };
 const name = '/'.repeat(128);

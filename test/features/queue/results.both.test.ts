@@ -4,8 +4,8 @@
  * writes together with the job's completion, and `job.snooze()` makes the job run again later.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue, PermanentError, queuePrometheus } from '../../../src/features/queue/index.js';
-import { soak, test } from '../../support/soak.js';
+import { openQueue, PermanentError, queuePrometheus } from '../../../src/features/queue/index.ts';
+import { soak, test } from '../../support/soak.ts';
 import {
   codeOf,
   drainedSoon,
@@ -15,7 +15,7 @@ import {
   otherKeysOf,
   untilAbort,
   virtually,
-} from './helpers.js';
+} from './helpers.ts';
 
 const keepMs = 60_000;
 

@@ -3,7 +3,7 @@
  * later. The tests run in virtual time.
  */
 import test from 'ava';
-import { virtually } from './helpers.js';
+import { virtually } from './helpers.ts';
 
 test.serial('addMany accepts a generator that fills in an object after yielding it', (t) =>
   virtually(async ({ queue }) => {

@@ -5,15 +5,15 @@
  * hint.
  */
 
-import { outside } from '../../../src/api/call-context.js';
-import { readHints } from '../../../src/features/queue/groups/hints.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { JobStore } from '../../../src/features/queue/job-store.js';
-import { fencePath } from '../../../src/features/queue/keys.js';
-import { traitsOf } from '../../../src/features/shared/traits.js';
-import { until } from '../../support/until.js';
-import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';
-import { upTo } from './cases.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { readHints } from '../../../src/features/queue/groups/hints.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { JobStore } from '../../../src/features/queue/job-store.ts';
+import { fencePath } from '../../../src/features/queue/keys.ts';
+import { traitsOf } from '../../../src/features/shared/traits.ts';
+import { until } from '../../support/until.ts';
+import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.ts';
+import { upTo } from './cases.ts';
 
 const urgent = { group: 'g', priority: 5 };
 const jobStoreOf = (store) => new JobStore(store, 'q', traitsOf(store));

@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { noting, virtually } from './helpers.js';
+import { noting, virtually } from './helpers.ts';
 
 const prefix = 'balsa-queue/v1/q/';
 

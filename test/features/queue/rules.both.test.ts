@@ -4,8 +4,8 @@
  * time, and at most `startsMax` start in any window of `windowMs`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { soak, test } from '../../support/soak.js';
-import { codeOf, drainedSoon, gate, none, otherKeysOf, untilAbort, virtually } from './helpers.js';
+import { soak, test } from '../../support/soak.ts';
+import { codeOf, drainedSoon, gate, none, otherKeysOf, untilAbort, virtually } from './helpers.ts';
 
 const never = () => Promise.reject(new Error('thrown'));
 

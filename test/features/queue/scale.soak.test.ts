@@ -6,11 +6,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { fill } from '../../generated/queue/backlog.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { upTo } from './cases.js';
-import { drainedSoon } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { fill } from '../../generated/queue/backlog.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { upTo } from './cases.ts';
+import { drainedSoon } from './helpers.ts';
 
 /** `readsOf` counts the reads of ranges below a path of the queue. */
 function counting(run) {

@@ -4,9 +4,9 @@
  * `oldestDueMs` is how long the oldest due job has been waiting.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { soak, test } from '../../support/soak.js';
-import { drainedSoon, none, virtually } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { drainedSoon, none, virtually } from './helpers.ts';
 
 const iso = (ms: number) => new Date(ms).toISOString().slice(5, 16);
 

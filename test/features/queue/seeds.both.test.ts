@@ -2,10 +2,10 @@
  * Tests the queue's guarantees by running the programs in `programs.ts` under all simulated faults,
  * including process crashes.
  */
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
-import { faults, programs } from './programs.js';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
+import { faults, programs } from './programs.ts';
 
 /** Split the seeds into several tests, because AVA times out if no test finishes for a while. */
 const seedsPerTest = 25;

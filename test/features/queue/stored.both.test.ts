@@ -4,16 +4,16 @@
  */
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { listQueues, openQueue } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { etcdOf } from './fixtures/etcd.js';
-import * as stored from './fixtures/stored.js';
-import { drained, none } from './helpers.js';
+import { listQueues, openQueue } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { etcdOf } from './fixtures/etcd.ts';
+import * as stored from './fixtures/stored.ts';
+import { drained, none } from './helpers.ts';
 
 const { name, startMs, dayMs } = stored;
 const patient = { requestTimeoutMs: 60_000 };

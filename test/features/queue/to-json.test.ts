@@ -1,11 +1,11 @@
 /** Tests how the queue stores class instances and Buffers in a job's data, progress and result. */
 
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { outline } from '../../protocol/values.js';
-import { hangMs } from '../../support/hang.js';
-import { countAll } from '../../support/whole-store.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { outline } from '../../protocol/values.ts';
+import { hangMs } from '../../support/hang.ts';
+import { countAll } from '../../support/whole-store.ts';
 
 class User {
   id = 7;

@@ -8,13 +8,13 @@
  * handler fails.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { changeFailedJobs } from '../../../src/features/queue/bulk.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { exhaustReserve, fill } from '../../generated/queue/backlog.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { sized, soak } from '../../support/soak.js';
-import { endOf, kept, settle, upTo } from './cases.js';
-import { drainedSoon, none, untilAbort, virtually } from './helpers.js';
+import { changeFailedJobs } from '../../../src/features/queue/bulk.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { exhaustReserve, fill } from '../../generated/queue/backlog.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { sized, soak } from '../../support/soak.ts';
+import { endOf, kept, settle, upTo } from './cases.ts';
+import { drainedSoon, none, untilAbort, virtually } from './helpers.ts';
 
 const once = { attemptsMax: 1 };
 const fail = () => Promise.reject(new Error('no mail server'));

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { gate, none, untilAbort, virtually } from './helpers.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { gate, none, untilAbort, virtually } from './helpers.ts';
 
 const ignore = () => {};
 

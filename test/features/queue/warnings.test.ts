@@ -1,11 +1,11 @@
 /** Tests the process warnings that a worker emits when it has no `error` listener. */
 import test from 'ava';
-import { RaftError } from '../../../src/base/errors.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { Warnings } from '../../../src/features/queue/worker/warnings.js';
-import { openStore } from '../../../src/index.js';
-import { until } from '../../support/until.js';
-import { upTo } from './cases.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { Warnings } from '../../../src/features/queue/worker/warnings.ts';
+import { openStore } from '../../../src/index.ts';
+import { until } from '../../support/until.ts';
+import { upTo } from './cases.ts';
 
 /** Makes a worker report an error with each message, and resolves to the messages of its warnings. */
 async function warningsFor(t, messages: string[]): Promise<string[]> {

@@ -4,12 +4,12 @@
  * and limits.
  */
 import test from 'ava';
-import { methodTable } from '../../../src/api/method-table.js';
-import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
-import { traitsOf } from '../../../src/features/shared/traits.js';
-import { openStore } from '../../../src/index.js';
-import { onEachStore } from '../adapters/stores.js';
-import { drained, none, virtually } from './helpers.js';
+import { methodTable } from '../../../src/api/method-table.ts';
+import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.ts';
+import { traitsOf } from '../../../src/features/shared/traits.ts';
+import { openStore } from '../../../src/index.ts';
+import { onEachStore } from '../adapters/stores.ts';
+import { drained, none, virtually } from './helpers.ts';
 
 const txMethods = ['get', 'getMany', 'entries', 'keys', 'count', 'set', 'delete', 'increment'];
 

@@ -1,6 +1,6 @@
 /** Generates random cache calls and their options. */
-import type { Dice, Table } from '../dice.js';
-import { type ValueSpec, valueKinds } from './values.js';
+import type { Dice, Table } from '../dice.ts';
+import { type ValueSpec, valueKinds } from './values.ts';
 
 export interface Context {
   /** The size limit that most cache handles use in this seed. */

@@ -3,12 +3,12 @@
  * revision.
  */
 
-import { kindOf } from '../../../src/features/cache/format/record.js';
-import { CacheSpace } from '../../../src/features/cache/format/space.js';
-import { usageCountersBytes } from '../../../src/features/cache/format/usage-counters.js';
-import { cacheLimits } from '../../../src/features/cache/limits.js';
-import { codecs } from '../../../src/protocol/codecs.js';
-import { cacheName } from './methods.js';
+import { kindOf } from '../../../src/features/cache/format/record.ts';
+import { CacheSpace } from '../../../src/features/cache/format/space.ts';
+import { usageCountersBytes } from '../../../src/features/cache/format/usage-counters.ts';
+import { cacheLimits } from '../../../src/features/cache/limits.ts';
+import { codecs } from '../../../src/protocol/codecs.ts';
+import { cacheName } from './methods.ts';
 
 export const prefix = `balsa-cache/v1/${cacheName}/`;
 

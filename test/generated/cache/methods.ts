@@ -1,9 +1,9 @@
 /** Executes the cache calls that `calls.ts` generates. */
-import { allEntries } from '../../support/whole-store.js';
-import { type Client, isRefused, type Methods, ownError } from '../agent.js';
-import type { Call } from '../dice.js';
-import type { LoadSpec } from './calls.js';
-import { fingerprintOf, valueFrom } from './values.js';
+import { allEntries } from '../../support/whole-store.ts';
+import { type Client, isRefused, type Methods, ownError } from '../agent.ts';
+import type { Call } from '../dice.ts';
+import type { LoadSpec } from './calls.ts';
+import { fingerprintOf, valueFrom } from './values.ts';
 
 export const cacheName = 'pages';
 /** The prefix of the keys that the program writes directly. */

@@ -2,11 +2,11 @@
  * Checks the results of cache calls. A cache may evict any entry, so instead of searching for a
  * linearization, the model compares each result with the writes and loads of its key.
  */
-import type { Clients } from '../clients.js';
-import { type History, lineOf, type Made } from '../history.js';
-import { tickMs } from './methods.js';
-import { beginOf, type Change, costOf, type Handle, type Source, Sources } from './sources.js';
-import { bytesOf } from './values.js';
+import type { Clients } from '../clients.ts';
+import { type History, lineOf, type Made } from '../history.ts';
+import { tickMs } from './methods.ts';
+import { beginOf, type Change, costOf, type Handle, type Source, Sources } from './sources.ts';
+import { bytesOf } from './values.ts';
 
 export interface Facts {
   readonly history: History;

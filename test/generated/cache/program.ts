@@ -3,20 +3,20 @@
  * size limits.
  */
 
-import type { Prng } from '../../../src/base/prng.js';
-import { cacheLimits } from '../../../src/features/cache/limits.js';
-import { drawLimits, smallCacheLimits } from '../../support/small-limits.js';
-import { type Event, nowMs } from '../agent.js';
-import { observer } from '../clients.js';
-import type { Call } from '../dice.js';
-import { lineOf, type Made, shown } from '../history.js';
-import { names, type Program, type Run, type StoreSetup } from '../rounds.js';
-import { type Context, cacheCalls } from './calls.js';
-import { Directory, prefix } from './directory.js';
-import { ownPrefix } from './methods.js';
-import { verifyCalls } from './model.js';
-import { drawRace, type Step } from './races.js';
-import { beginOf, costOf, type Handle, handleOf } from './sources.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import { cacheLimits } from '../../../src/features/cache/limits.ts';
+import { drawLimits, smallCacheLimits } from '../../support/small-limits.ts';
+import { type Event, nowMs } from '../agent.ts';
+import { observer } from '../clients.ts';
+import type { Call } from '../dice.ts';
+import { lineOf, type Made, shown } from '../history.ts';
+import { names, type Program, type Run, type StoreSetup } from '../rounds.ts';
+import { type Context, cacheCalls } from './calls.ts';
+import { Directory, prefix } from './directory.ts';
+import { ownPrefix } from './methods.ts';
+import { verifyCalls } from './model.ts';
+import { drawRace, type Step } from './races.ts';
+import { beginOf, costOf, type Handle, handleOf } from './sources.ts';
 
 const bounds = [1_024, 4_000, 4_000, 16_000, 16_000, 64_000, 2 ** 24, 2 ** 24, 2 ** 24];
 /** A handle closes its lease after it has held no load lock for this long. */

@@ -2,8 +2,8 @@
  * Generates races between a running load and a change to its key, which independent random calls
  * seldom produce. Each round runs the next step of the race in addition to its other calls.
  */
-import type { Call, Dice } from '../dice.js';
-import { names } from '../rounds.js';
+import type { Call, Dice } from '../dice.ts';
+import { names } from '../rounds.ts';
 
 /** Calls that start at the same time, each with the name of its client. */
 export type Step = readonly (readonly [string, Call])[];

@@ -1,10 +1,10 @@
 /**
  * Derives from the history where each cached value came from, and which calls may have removed it.
  */
-import type { Call } from '../dice.js';
-import type { History, Made, Round } from '../history.js';
-import type { LoadSpec } from './calls.js';
-import { bytesOf, fingerprintOf, valueFrom } from './values.js';
+import type { Call } from '../dice.ts';
+import type { History, Made, Round } from '../history.ts';
+import type { LoadSpec } from './calls.ts';
+import { bytesOf, fingerprintOf, valueFrom } from './values.ts';
 
 /** The options of a handle, with the defaults of the guide. */
 export interface Handle {

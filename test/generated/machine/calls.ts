@@ -1,5 +1,5 @@
 /** Generates random calls of custom state machines. */
-import type { Dice, Table } from '../dice.js';
+import type { Dice, Table } from '../dice.ts';
 
 export const machineNames = ['money', 'points'];
 export const valueBytesMax = 2 ** 15;

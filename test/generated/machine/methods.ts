@@ -2,7 +2,7 @@
  * Executes the state machine calls that `calls.ts` generates. A call's `handle` is the state
  * machine's name.
  */
-import type { Methods } from '../agent.js';
+import type { Methods } from '../agent.ts';
 
 export const machineMethods: Methods = {
   'machine.submit': async ({ store }, { handle, args, options }) => {

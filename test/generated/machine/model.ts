@@ -4,10 +4,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Clients } from '../clients.js';
-import { type History, lineOf, type Made, timesOf } from '../history.js';
-import { messages } from '../messages.js';
-import { valueBytesMax } from './calls.js';
+import type { Clients } from '../clients.ts';
+import { type History, lineOf, type Made, timesOf } from '../history.ts';
+import { messages } from '../messages.ts';
+import { valueBytesMax } from './calls.ts';
 
 /** A command that the machine has applied. */
 interface Applied {

@@ -3,11 +3,11 @@
  * changes its members.
  */
 
-import type { Made } from '../history.js';
-import { messages } from '../messages.js';
-import type { Plan, Program, Run } from '../rounds.js';
-import { machineCalls, machineNames, valueBytesMax } from './calls.js';
-import { verifyMachine } from './model.js';
+import type { Made } from '../history.ts';
+import { messages } from '../messages.ts';
+import type { Plan, Program, Run } from '../rounds.ts';
+import { machineCalls, machineNames, valueBytesMax } from './calls.ts';
+import { verifyMachine } from './model.ts';
 
 /**
  * A function, because the bundle for other test runners loads this module without

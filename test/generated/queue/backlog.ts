@@ -5,13 +5,13 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Prng } from '../../../src/base/prng.js';
-import { etcdLimits } from '../../../src/etcd/limits.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { current } from '../../../src/lab/test/ambient/context.js';
-import { etcdStage } from '../../etcd/simulated/stage.js';
-import { simulateEach } from '../../lab/test/many-seeds.js';
-import { nowMs } from '../agent.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { etcdLimits } from '../../../src/etcd/limits.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { current } from '../../../src/lab/test/ambient/context.ts';
+import { etcdStage } from '../../etcd/simulated/stage.ts';
+import { simulateEach } from '../../lab/test/many-seeds.ts';
+import { nowMs } from '../agent.ts';
 
 const hourMs = 3_600_000;
 const storeBytesMax = 2 ** 18;

@@ -2,8 +2,8 @@
  * Generates random calls of a queue, its workers and their handlers, with their options. A "rest"
  * is the quiet state at the end of a round.
  */
-import type { Dice, Row, Table } from '../dice.js';
-import { storeCalls } from '../store/calls.js';
+import type { Dice, Row, Table } from '../dice.ts';
+import { storeCalls } from '../store/calls.ts';
 
 /** The data of a job. It tells the model which job it is, and the handler what to do. */
 export interface Data {

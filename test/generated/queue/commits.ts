@@ -10,13 +10,13 @@ import {
   priorityIn,
   rulesKeyOf,
   startsCopyKeyOf,
-} from '../../../src/features/queue/keys.js';
-import { RecordCodec } from '../../../src/features/queue/records.js';
-import { traitsOf } from '../../../src/features/shared/traits.js';
-import { nowMs } from '../agent.js';
-import type { Run } from '../rounds.js';
-import { identityOf, queueName } from './handlers.js';
-import { orderOf } from './rests.js';
+} from '../../../src/features/queue/keys.ts';
+import { RecordCodec } from '../../../src/features/queue/records.ts';
+import { traitsOf } from '../../../src/features/shared/traits.ts';
+import { nowMs } from '../agent.ts';
+import type { Run } from '../rounds.ts';
+import { identityOf, queueName } from './handlers.ts';
+import { orderOf } from './rests.ts';
 
 const prefix = prefixOf(queueName);
 const range = { prefix: 'balsa-queue/' };

@@ -1,11 +1,11 @@
 /** Checks each worker event, and the results that the job model does not cover. */
-import { type History, lineOf, type Made, type Round, shown } from '../history.js';
-import { isExcused } from '../rounds.js';
-import { graceEndOf } from './groups.js';
-import { queueName, resultOfFinish } from './handlers.js';
-import { codesOfResults } from './model.js';
-import type { Attempt, Runs } from './operations.js';
-import { hasCalled, type Sight, tokenOf } from './rests.js';
+import { type History, lineOf, type Made, type Round, shown } from '../history.ts';
+import { isExcused } from '../rounds.ts';
+import { graceEndOf } from './groups.ts';
+import { queueName, resultOfFinish } from './handlers.ts';
+import { codesOfResults } from './model.ts';
+import type { Attempt, Runs } from './operations.ts';
+import { hasCalled, type Sight, tokenOf } from './rests.ts';
 
 /** After `finish`, a handler may still throw, time out, or be interrupted. */
 const codesOfHandlers = ['thrown', 'permanent', 'RAFT_TIMEOUT', 'RAFT_STOPPED'];

@@ -2,10 +2,10 @@
  * Checks the guarantees of groups: the grace period for aborted handlers, priorities, and fairness
  * to ungrouped jobs.
  */
-import type { History } from '../history.js';
-import type { Attempt } from './operations.js';
-import { hasCalled, isHeir, type Sight, tokenOf } from './rests.js';
-import type { Fault, Past } from './rules.js';
+import type { History } from '../history.ts';
+import type { Attempt } from './operations.ts';
+import { hasCalled, isHeir, type Sight, tokenOf } from './rests.ts';
+import type { Fault, Past } from './rules.ts';
 
 /** How long a group waits for a handler whose job was canceled or has timed out. */
 const graceMs = 5_000;

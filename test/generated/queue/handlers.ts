@@ -1,7 +1,7 @@
 /** Runs an agent's queue workers and their handlers, and reports what they do as events. */
-import { type Client, outcomeOf, ownError } from '../agent.js';
-import type { Call } from '../dice.js';
-import type { Data, Ending } from './calls.js';
+import { type Client, outcomeOf, ownError } from '../agent.ts';
+import type { Call } from '../dice.ts';
+import type { Data, Ending } from './calls.ts';
 
 /** The prefix of marker keys, which commit together with a call that has `tx`, or with `finish`. */
 export const markPrefix = 'marks/';

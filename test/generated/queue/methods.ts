@@ -1,9 +1,9 @@
 /** Executes the queue calls that `calls.ts` generates. */
 
-import { type Client, isRefused, type Methods, ownError } from '../agent.js';
-import type { Call } from '../dice.js';
-import { messages } from '../messages.js';
-import { markPrefix, queueName, queueOf, work } from './handlers.js';
+import { type Client, isRefused, type Methods, ownError } from '../agent.ts';
+import type { Call } from '../dice.ts';
+import { messages } from '../messages.ts';
+import { markPrefix, queueName, queueOf, work } from './handlers.ts';
 
 function plain(client: Client, { method, args, options }: Call) {
   return queueOf(client)[method.slice('queue.'.length)](...args, ...(options ? [options] : []));

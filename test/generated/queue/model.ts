@@ -4,8 +4,8 @@
  * that has replaced a running job and is waiting for it.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
-import type { Model, Moment } from '../search.js';
-import { resultOfFinish } from './handlers.js';
+import type { Model, Moment } from '../search.ts';
+import { resultOfFinish } from './handlers.ts';
 
 interface Job {
   readonly token: string;

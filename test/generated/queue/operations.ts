@@ -1,8 +1,8 @@
 /** Splits a queue's history into the operations of each job id and each schedule, for the model. */
-import { type History, type Made, timesOf } from '../history.js';
-import type { Operation } from '../search.js';
-import { scheduleNames } from './calls.js';
-import { identityOf } from './handlers.js';
+import { type History, type Made, timesOf } from '../history.ts';
+import type { Operation } from '../search.ts';
+import { scheduleNames } from './calls.ts';
+import { identityOf } from './handlers.ts';
 
 /** One run of a handler: its events by their type, its calls of `progress`, and its worker. */
 export type Attempt = Record<string, object>;

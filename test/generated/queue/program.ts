@@ -3,22 +3,22 @@
  * "rest" is the quiet state at the end of a round, and a "sight" is what the observer reads then.
  */
 
-import { type Event, nowMs } from '../agent.js';
-import { observer } from '../clients.js';
-import type { Call } from '../dice.js';
-import type { Made } from '../history.js';
-import type { Program, Run } from '../rounds.js';
-import { deadEndOf, type Moment } from '../search.js';
-import { type Context, has, openCalls, paddingMax, queueCalls, states, statesOf } from './calls.js';
-import { Commits } from './commits.js';
-import { faultOfCrash, faultOfRound } from './events.js';
-import { faultOfGroups, graceEndOf } from './groups.js';
-import { identityOf, markPrefix } from './handlers.js';
-import { jobModel, roundingMs, scheduleModel } from './model.js';
-import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
-import { faultOf, hasCalled, type Sight } from './rests.js';
-import { faultOfRules } from './rules.js';
-import { holdMsOf, stallsOf } from './stalls.js';
+import { type Event, nowMs } from '../agent.ts';
+import { observer } from '../clients.ts';
+import type { Call } from '../dice.ts';
+import type { Made } from '../history.ts';
+import type { Program, Run } from '../rounds.ts';
+import { deadEndOf, type Moment } from '../search.ts';
+import { type Context, has, openCalls, paddingMax, queueCalls, states, statesOf } from './calls.ts';
+import { Commits } from './commits.ts';
+import { faultOfCrash, faultOfRound } from './events.ts';
+import { faultOfGroups, graceEndOf } from './groups.ts';
+import { identityOf, markPrefix } from './handlers.ts';
+import { jobModel, roundingMs, scheduleModel } from './model.ts';
+import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.ts';
+import { faultOf, hasCalled, type Sight } from './rests.ts';
+import { faultOfRules } from './rules.ts';
+import { holdMsOf, stallsOf } from './stalls.ts';
 
 /** The maximum size of a failed job, including its error's stack but not its padding. */
 const failedBytes = 4_000;

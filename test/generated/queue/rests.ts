@@ -8,11 +8,11 @@ import type {
   JobState,
   ScheduleInfo,
   WorkLimits,
-} from '../../../src/features/queue/index.js';
-import { type History, type Made, type Round, shown, timesOf } from '../history.js';
-import { periodsMs } from './calls.js';
-import { identityOf } from './handlers.js';
-import { addedBy } from './operations.js';
+} from '../../../src/features/queue/index.ts';
+import { type History, type Made, type Round, shown, timesOf } from '../history.ts';
+import { periodsMs } from './calls.ts';
+import { identityOf } from './handlers.ts';
+import { addedBy } from './operations.ts';
 
 /** All that the observer reads of a queue. */
 export interface Sight extends Record<JobState | 'completed', JobInfo[]> {

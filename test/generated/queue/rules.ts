@@ -4,10 +4,10 @@
  * most favorable to the queue.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
-import { type History, lineOf, type Made, shown, timesOf } from '../history.js';
-import { roundingMs } from './model.js';
-import { type Attempt, hasEffectOrResult, type Runs } from './operations.js';
-import { orderOf, type Sight, tokenOf } from './rests.js';
+import { type History, lineOf, type Made, shown, timesOf } from '../history.ts';
+import { roundingMs } from './model.ts';
+import { type Attempt, hasEffectOrResult, type Runs } from './operations.ts';
+import { orderOf, type Sight, tokenOf } from './rests.ts';
 
 export interface Past {
   readonly history: History;

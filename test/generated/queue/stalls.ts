@@ -3,14 +3,14 @@
  * atomic, and events arrive after their commits, so a finding counts only if later reads confirm
  * it.
  */
-import type { JobInfo, QueueOptions } from '../../../src/features/queue/index.js';
-import { type History, lineOf, shown, timesOf } from '../history.js';
-import { states } from './calls.js';
-import { graceEndOf } from './groups.js';
-import { roundingMs } from './model.js';
-import { type Attempt, hasEffectOrResult } from './operations.js';
-import { isHeir, misplacedIn, orderOf, pendingIn, type Sight, tokenOf } from './rests.js';
-import { linesOf } from './rules.js';
+import type { JobInfo, QueueOptions } from '../../../src/features/queue/index.ts';
+import { type History, lineOf, shown, timesOf } from '../history.ts';
+import { states } from './calls.ts';
+import { graceEndOf } from './groups.ts';
+import { roundingMs } from './model.ts';
+import { type Attempt, hasEffectOrResult } from './operations.ts';
+import { isHeir, misplacedIn, orderOf, pendingIn, type Sight, tokenOf } from './rests.ts';
+import { linesOf } from './rules.ts';
 
 export interface Scene {
   readonly sight: Sight;

@@ -7,9 +7,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { serialize } from 'node:v8';
-import { clientOf, perform } from '../agent.js';
-import { urlsOf } from '../machine/methods.js';
-import { methods } from '../methods.js';
+import { clientOf, perform } from '../agent.ts';
+import { urlsOf } from '../machine/methods.ts';
+import { methods } from '../methods.ts';
 
 const [checkout, options] = process.argv.slice(2);
 const tell = (message: object) => console.log(serialize(message).toString('base64'));

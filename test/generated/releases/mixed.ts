@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Plan, runProgram, storeSetupOf } from '../rounds.js';
-import { Processes } from './processes.js';
+import { type Plan, runProgram, storeSetupOf } from '../rounds.ts';
+import { Processes } from './processes.ts';
 
 export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
 

@@ -7,12 +7,12 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deserialize } from 'node:v8';
-import { Prng } from '../../../src/base/prng.js';
-import type { Event, Outcome } from '../agent.js';
-import { type Clients, type Listeners, observer } from '../clients.js';
-import type { Call } from '../dice.js';
-import type { StoreSetup } from '../rounds.js';
-import { offersOf } from './surface.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { Event, Outcome } from '../agent.ts';
+import { type Clients, type Listeners, observer } from '../clients.ts';
+import type { Call } from '../dice.ts';
+import type { StoreSetup } from '../rounds.ts';
+import { offersOf } from './surface.ts';
 
 export interface Fleet {
   readonly seed: number;

@@ -3,9 +3,9 @@
  * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED] [PROGRAM...]
  */
 
-import { buildRelease } from '../../releases/checkout.js';
-import { raftPrograms } from '../programs.js';
-import { thisCheckout as newer, runMixed } from './mixed.js';
+import { buildRelease } from '../../releases/checkout.ts';
+import { raftPrograms } from '../programs.ts';
+import { thisCheckout as newer, runMixed } from './mixed.ts';
 
 /** The old host needs a long log before the failover, because few calls differ between releases. */
 const lengths = {

@@ -1,11 +1,11 @@
 /** Determines from a release's list of public names which generated calls it supports. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cacheCalls } from '../cache/calls.js';
-import { type Call, pathsOf, type Table } from '../dice.js';
-import { machineCalls } from '../machine/calls.js';
-import { openCalls, queueCalls } from '../queue/calls.js';
-import { atomicSteps, storeCalls, transactionSteps } from '../store/calls.js';
+import { cacheCalls } from '../cache/calls.ts';
+import { type Call, pathsOf, type Table } from '../dice.ts';
+import { machineCalls } from '../machine/calls.ts';
+import { openCalls, queueCalls } from '../queue/calls.ts';
+import { atomicSteps, storeCalls, transactionSteps } from '../store/calls.ts';
 
 const calls = { ...cacheCalls, ...storeCalls, ...queueCalls, ...openCalls, ...machineCalls };
 

@@ -2,7 +2,7 @@
  * Generates random store calls and their options. It uses few keys and names, so that calls
  * conflict.
  */
-import type { Call, Dice, Row, Table } from '../dice.js';
+import type { Call, Dice, Row, Table } from '../dice.ts';
 
 /** The state that is available when a client generates a call. */
 export interface Context {

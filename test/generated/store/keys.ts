@@ -3,8 +3,8 @@
  * faults.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { StoreEntry } from '../../../src/api/store.js';
-import type { Call } from '../dice.js';
+import type { StoreEntry } from '../../../src/api/store.ts';
+import type { Call } from '../dice.ts';
 
 export type Keys = ReadonlyMap<string, StoreEntry>;
 

@@ -1,5 +1,5 @@
 /** Models locks and leases for the store model. Each one is identified by its handle. */
-import type { Made } from '../history.js';
+import type { Made } from '../history.ts';
 
 export interface Holding {
   /** Locks and leases that the store no longer has. Sorted. */

@@ -4,7 +4,7 @@
  * reports whether the write was applied.
  */
 import test from 'ava';
-import { storeModel } from './model.js';
+import { storeModel } from './model.ts';
 
 /** Whether the model explains a `set` that timed out inside a `withLock` whose lock was lost. */
 function allows(done: boolean): boolean {

@@ -1,7 +1,7 @@
 /** Executes the store calls that `calls.ts` generates. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { type Client, isRefused, type Methods, ownError } from '../agent.js';
-import type { Call } from '../dice.js';
+import { type Client, isRefused, type Methods, ownError } from '../agent.ts';
+import type { Call } from '../dice.ts';
 
 /**
  * Makes a call on the store. A write that has the handle of a `withLock` call uses that call's

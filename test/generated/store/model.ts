@@ -6,11 +6,11 @@
  */
 
 import { isDeepStrictEqual as isSame } from 'node:util';
-import { windowOf } from '../../../src/etcd/leases/expiry-window.js';
-import type { Made } from '../history.js';
-import type { Model, Moment } from '../search.js';
-import { choicesOf, Draft, type End, isRead, isWrite, type Keys, outcomeOn } from './keys.js';
-import { type Holding, holdingSteps, mayEnd } from './locks.js';
+import { windowOf } from '../../../src/etcd/leases/expiry-window.ts';
+import type { Made } from '../history.ts';
+import type { Model, Moment } from '../search.ts';
+import { choicesOf, Draft, type End, isRead, isWrite, type Keys, outcomeOn } from './keys.ts';
+import { type Holding, holdingSteps, mayEnd } from './locks.ts';
 
 export interface Revision {
   readonly revision: number;

@@ -4,7 +4,7 @@
  * keys under a prefix, and its result's `hasMore` tells whether others remain.
  */
 import test from 'ava';
-import { storeModel } from './model.js';
+import { storeModel } from './model.ts';
 
 /**
  * Each row is a revision: when the observer received it, and the keys that were added or deleted.

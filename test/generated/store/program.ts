@@ -3,16 +3,16 @@
  * watches.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Event } from '../agent.js';
-import { observer } from '../clients.js';
-import type { Call } from '../dice.js';
-import { lineOf, type Made, shown, timesOf } from '../history.js';
-import type { Program, Run } from '../rounds.js';
-import { deadEndOf } from '../search.js';
-import { type Context, lockNames, prefix, records, storeCalls } from './calls.js';
-import { isIn, isRead, isWrite, targetsOf } from './keys.js';
-import { holdingSteps } from './locks.js';
-import { onceName, type Revision, storeModel } from './model.js';
+import type { Event } from '../agent.ts';
+import { observer } from '../clients.ts';
+import type { Call } from '../dice.ts';
+import { lineOf, type Made, shown, timesOf } from '../history.ts';
+import type { Program, Run } from '../rounds.ts';
+import { deadEndOf } from '../search.ts';
+import { type Context, lockNames, prefix, records, storeCalls } from './calls.ts';
+import { isIn, isRead, isWrite, targetsOf } from './keys.ts';
+import { holdingSteps } from './locks.ts';
+import { onceName, type Revision, storeModel } from './model.ts';
 
 const opens = /^(?:lock|withLock|lease|watch)$/;
 const locks = /^(?:lock|withLock)$/;

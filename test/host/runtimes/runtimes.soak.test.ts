@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { build } from 'esbuild';
-import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../../etcd/members.js';
-import { addPackages, installed, link, run } from '../../package/project.js';
-import { hangMs } from '../../support/hang.js';
-import { seedsOf } from '../../support/seeds.js';
+import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../../etcd/members.ts';
+import { addPackages, installed, link, run } from '../../package/project.ts';
+import { hangMs } from '../../support/hang.ts';
+import { seedsOf } from '../../support/seeds.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const seeds = seedsOf('generated in other hosts', { quick: 1, full: 10 });

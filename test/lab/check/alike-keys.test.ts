@@ -4,7 +4,7 @@
  * point out the character that differs.
  */
 import test from 'ava';
-import { operationsOf } from '../../../src/lab/check/operation.js';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
 
 const long = 'k'.repeat(80);
 

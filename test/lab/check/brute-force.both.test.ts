@@ -6,16 +6,16 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Prng } from '../../../src/base/prng.js';
-import { checkCalls } from '../../../src/lab/check/call-check.js';
-import type { Nanoseconds } from '../../../src/lab/check/event.js';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { type RegisterInput, registerModel } from '../../../src/lab/check/model.js';
-import { hasKnownOutcome, type Operation, operationsOf } from '../../../src/lab/check/operation.js';
-import { trials } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
-import { isLinearizable, outputOf } from './brute-force.js';
-import { drawHistory, drawShape } from './random-history.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { checkCalls } from '../../../src/lab/check/call-check.ts';
+import type { Nanoseconds } from '../../../src/lab/check/event.ts';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import { type RegisterInput, registerModel } from '../../../src/lab/check/model.ts';
+import { hasKnownOutcome, type Operation, operationsOf } from '../../../src/lab/check/operation.ts';
+import { trials } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
+import { isLinearizable, outputOf } from './brute-force.ts';
+import { drawHistory, drawShape } from './random-history.ts';
 
 function callOf(operation: Operation): Parameters<typeof checkCalls>[1][number] {
   const { outcome, error, invokedAt, completedAt } = operation;

@@ -3,9 +3,9 @@
  * simple enough to serve as the reference for the real checker.
  */
 
-import type { Json } from '../../../src/lab/check/json.js';
-import { registerModel } from '../../../src/lab/check/model.js';
-import type { Operation } from '../../../src/lab/check/operation.js';
+import type { Json } from '../../../src/lab/check/json.ts';
+import { registerModel } from '../../../src/lab/check/model.ts';
+import type { Operation } from '../../../src/lab/check/operation.ts';
 
 export function isLinearizable(operations: readonly Operation[]): boolean {
   const relevant = operations.filter(

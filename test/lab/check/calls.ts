@@ -1,7 +1,7 @@
 /**
  * Provides a compact notation for sequential histories, as a list of request and response pairs.
  */
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
 
 export type Fields = Partial<HistoryEvent>;
 

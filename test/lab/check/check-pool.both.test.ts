@@ -4,10 +4,10 @@
  */
 import type { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
-import { checkInThreads } from '../../../src/lab/check/check-pool.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { problemOf } from '../../../src/lab/check/part.js';
-import { soak, test } from '../../support/soak.js';
+import { checkInThreads } from '../../../src/lab/check/check-pool.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { problemOf } from '../../../src/lab/check/part.ts';
+import { soak, test } from '../../support/soak.ts';
 
 /** A read of a key that nobody has written. It is legal if it finds nothing. */
 const tasks = [null, 7, null, null, 7].map((value, at) => {

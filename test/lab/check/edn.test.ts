@@ -3,8 +3,8 @@
  * (https://github.com/edn-format/edn).
  */
 import test from 'ava';
-import { parseEdn } from '../../../src/lab/check/formats/edn.js';
-import { canonicalJson } from '../../../src/lab/check/json.js';
+import { parseEdn } from '../../../src/lab/check/formats/edn.ts';
+import { canonicalJson } from '../../../src/lab/check/json.ts';
 
 function identityOf(text: string): string {
   const { value, rest } = parseEdn(text);

@@ -4,12 +4,12 @@
  * that a history is not linearizable.
  */
 import test from 'ava';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { search } from '../../../src/lab/check/search.js';
-import { storeProblem } from '../../../src/lab/check/store/store-problem.js';
-import { StoreSpace } from '../../../src/lab/check/store/store-space.js';
-import { historyOf } from './calls.js';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { search } from '../../../src/lab/check/search.ts';
+import { storeProblem } from '../../../src/lab/check/store/store-problem.ts';
+import { StoreSpace } from '../../../src/lab/check/store/store-space.ts';
+import { historyOf } from './calls.ts';
 
 const set = (key, revision, ttlMs?) => [
   { op: 'set', key, value: 1, ...(ttlMs && { ttlMs }) },

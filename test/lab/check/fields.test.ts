@@ -5,8 +5,8 @@
  * of a transaction.
  */
 import test from 'ava';
-import { formatEvent } from '../../../src/lab/check/event.js';
-import { withInitialValue } from '../../../src/lab/check/initial-value.js';
+import { formatEvent } from '../../../src/lab/check/event.ts';
+import { withInitialValue } from '../../../src/lab/check/initial-value.ts';
 import {
   appendModel,
   bankModel,
@@ -16,8 +16,8 @@ import {
   operationsOf,
   readHistory,
   registerModel,
-} from '../../../src/lab/index.js';
-import { type Call, historyOf } from './calls.js';
+} from '../../../src/lab/index.ts';
+import { type Call, historyOf } from './calls.ts';
 
 const mismatch = { type: 'fail', error: 'precondition' };
 const unknown = { type: 'info' };

@@ -5,9 +5,9 @@
  * read, write and `cas` (compare-and-set).
  */
 import test from 'ava';
-import { parseEdn } from '../../../src/lab/check/formats/edn.js';
-import { checkCalls, checkHistory, readHistory, registerModel } from '../../../src/lab/index.js';
-import { savings } from '../text/saved.js';
+import { parseEdn } from '../../../src/lab/check/formats/edn.ts';
+import { checkCalls, checkHistory, readHistory, registerModel } from '../../../src/lab/index.ts';
+import { savings } from '../text/saved.ts';
 
 type Entry = readonly [process: number | 'nemesis', type: string, f: string, value: unknown];
 

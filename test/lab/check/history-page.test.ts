@@ -4,11 +4,11 @@
  * one takes effect. The verdict is `linearizable`, `illegal` (not linearizable) or `unknown`.
  */
 import test from 'ava';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { historyPage } from '../../../src/lab/check/page/history-page.js';
-import { FakeBrowser } from './fake-browser.js';
-import { Recorder } from './recorder.js';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { historyPage } from '../../../src/lab/check/page/history-page.ts';
+import { FakeBrowser } from './fake-browser.ts';
+import { Recorder } from './recorder.ts';
 
 const nasty = '</script><img src=x onerror=alert(1)>&"\u2028';
 

@@ -10,10 +10,10 @@ import {
   type HistoryEvent,
   parseLine,
   validateEvent,
-} from '../../../src/lab/check/event.js';
-import { readHistory } from '../../../src/lab/check/history.js';
-import { canonicalJson, formatJson, parseJson } from '../../../src/lab/check/json.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
+} from '../../../src/lab/check/event.ts';
+import { readHistory } from '../../../src/lab/check/history.ts';
+import { canonicalJson, formatJson, parseJson } from '../../../src/lab/check/json.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
 
 const invoke = '{"process":0,"type":"invoke","op":"set","key":"x","value":1,"time":1}';
 const ok = '{"process":0,"type":"ok","op":"set","key":"x","time":2}';

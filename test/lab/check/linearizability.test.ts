@@ -3,9 +3,9 @@
  * with the expected verdict, where `illegal` means not linearizable. `cas` is compare-and-set.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import type { Verdict } from '../../../src/lab/check/search.js';
-import { Recorder } from './recorder.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { Verdict } from '../../../src/lab/check/search.ts';
+import { Recorder } from './recorder.ts';
 
 interface Case {
   readonly title: string;

@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { checkCalls, type Model } from '../../../src/lab/index.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
+import { checkCalls, type Model } from '../../../src/lab/index.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const program = fileURLToPath(new URL('fixtures/small-heap.js', import.meta.url));
 

@@ -5,14 +5,14 @@
  * call that fits no order.
  */
 import test from 'ava';
-import { checkCalls } from '../../../src/lab/check/call-check.js';
+import { checkCalls } from '../../../src/lab/check/call-check.ts';
 import {
   appendModel,
   bankModel,
   type Call,
   casModel,
   type Model,
-} from '../../../src/lab/check/model.js';
+} from '../../../src/lab/check/model.ts';
 
 type Turn = readonly [input: object, output?: unknown];
 

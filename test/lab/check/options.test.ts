@@ -3,7 +3,7 @@
  * `checkHistory()`.
  */
 import test from 'ava';
-import { checkCalls, checkHistory, registerModel } from '../../../src/lab/index.js';
+import { checkCalls, checkHistory, registerModel } from '../../../src/lab/index.ts';
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 

@@ -3,10 +3,10 @@
  * results falsified.
  */
 
-import type { Prng } from '../../../src/base/prng.js';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import type { OperationName } from '../../../src/lab/check/fields.js';
-import type { Json } from '../../../src/lab/check/json.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import type { OperationName } from '../../../src/lab/check/fields.ts';
+import type { Json } from '../../../src/lab/check/json.ts';
 
 export interface Shape {
   readonly processes: number;

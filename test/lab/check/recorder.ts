@@ -1,11 +1,11 @@
 /**
  * Provides a builder for handwritten histories. By default, each operation gets its own process.
  */
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import type { OperationName } from '../../../src/lab/check/fields.js';
-import { checkHistory, type HistoryResult } from '../../../src/lab/check/history-check.js';
-import type { Json } from '../../../src/lab/check/json.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import type { OperationName } from '../../../src/lab/check/fields.ts';
+import { checkHistory, type HistoryResult } from '../../../src/lab/check/history-check.ts';
+import type { Json } from '../../../src/lab/check/json.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
 
 /** The start and end of an operation. An end of `undefined` means that it never completed. */
 export type Time = readonly [invokedAt: number, completedAt: number | undefined];

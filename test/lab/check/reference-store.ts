@@ -2,8 +2,8 @@
  * Provides a minimal store implementation against which the checker's store model is compared. The
  * two share no code.
  */
-import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
-import type { Json } from '../../../src/lab/check/json.js';
+import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.ts';
+import type { Json } from '../../../src/lab/check/json.ts';
 
 interface Stored {
   readonly key: string;

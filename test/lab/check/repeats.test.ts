@@ -6,9 +6,9 @@
  * titles begin with the expected verdict, where `illegal` means not linearizable.
  */
 import test from 'ava';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { type Call, type Fields, historyOf } from './calls.js';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { type Call, type Fields, historyOf } from './calls.ts';
 
 const pay = { op: 'increment', value: 1, writeName: 'order 1' } as const;
 const swap = { op: 'cas', expected: 1, value: 2, writeName: 'order 1' } as const;

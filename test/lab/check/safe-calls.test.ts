@@ -7,11 +7,11 @@
  * so that reusing its idempotency key for a different call can be detected.
  */
 import test from 'ava';
-import type { SeenStep } from '../../../src/lab/check/fields.js';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import type { Json } from '../../../src/lab/check/json.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { type Call, type Fields, historyOf } from './calls.js';
+import type { SeenStep } from '../../../src/lab/check/fields.ts';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import type { Json } from '../../../src/lab/check/json.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { type Call, type Fields, historyOf } from './calls.ts';
 
 const hourMs = 3_600_000;
 const unknown = { type: 'info', error: 'RAFT_TIMEOUT' } as const;

@@ -2,16 +2,16 @@
  * Tests `checkStore()`, which checks a history of the whole store for linearizability, including
  * revisions, transactions, watches, leases and locks. The verdict `illegal` means not linearizable.
  */
-import { Prng } from '../../../src/base/prng.js';
-import { systemClock } from '../../../src/base/time/clock.js';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import type { OperationName } from '../../../src/lab/check/fields.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak, test } from '../../support/soak.js';
-import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';
-import { isExplained } from './try-orders.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import type { OperationName } from '../../../src/lab/check/fields.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak, test } from '../../support/soak.ts';
+import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.ts';
+import { isExplained } from './try-orders.ts';
 
 const methods: readonly DrawnOperation[] = [
   'get',

@@ -3,11 +3,11 @@
  * afterwards.
  */
 
-import type { Prng } from '../../../src/base/prng.js';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
-import type { Json } from '../../../src/lab/check/json.js';
-import { isIn, type Outcome, ReferenceStore } from './reference-store.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.ts';
+import type { Json } from '../../../src/lab/check/json.ts';
+import { isIn, type Outcome, ReferenceStore } from './reference-store.ts';
 
 export interface StoreShape {
   readonly processes: number;

@@ -2,10 +2,10 @@
  * Provides a linearizability check for small histories of a whole store that tries every order. It
  * is simple enough to serve as the reference for `checkStore()`.
  */
-import type { SeenStep } from '../../../src/lab/check/fields.js';
-import { canonicalJson, type Json } from '../../../src/lab/check/json.js';
-import type { Operation } from '../../../src/lab/check/operation.js';
-import { type Outcome, ReferenceStore } from './reference-store.js';
+import type { SeenStep } from '../../../src/lab/check/fields.ts';
+import { canonicalJson, type Json } from '../../../src/lab/check/json.ts';
+import type { Operation } from '../../../src/lab/check/operation.ts';
+import { type Outcome, ReferenceStore } from './reference-store.ts';
 
 /** Whether some order explains the history. Watches, locks and TTLs are not supported. */
 export function isExplained(operations: readonly Operation[]): boolean {

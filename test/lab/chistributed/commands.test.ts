@@ -5,7 +5,7 @@
  * either delivers or drops them.
  */
 import test from 'ava';
-import { exception, started, transcribeLines } from './transcript.js';
+import { exception, started, transcribeLines } from './transcript.ts';
 
 const all = started('node-1', 'node-2', 'node-3');
 

@@ -6,8 +6,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { completeLine } from '../../../src/lab/chistributed/completion.js';
-import { temporaryFolder } from './transcript.js';
+import { completeLine } from '../../../src/lab/chistributed/completion.ts';
+import { temporaryFolder } from './transcript.ts';
 
 const named = (...names: readonly string[]): Map<string, null> =>
   new Map(names.map((name) => [name, null]));

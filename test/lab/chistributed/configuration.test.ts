@@ -5,8 +5,8 @@
  */
 import { join } from 'node:path';
 import test from 'ava';
-import { readNodes } from '../../../src/lab/chistributed/configuration.js';
-import { temporaryFolder, transcribe } from './transcript.js';
+import { readNodes } from '../../../src/lab/chistributed/configuration.ts';
+import { temporaryFolder, transcribe } from './transcript.ts';
 
 async function nodesOf(content: string, ...overrides: readonly string[]): Promise<string[]> {
   await using folder = await temporaryFolder();

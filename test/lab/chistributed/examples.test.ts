@@ -7,8 +7,8 @@ import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { Expectation } from '../../../src/lab/chistributed/expectation.js';
-import { transcribe } from './transcript.js';
+import { Expectation } from '../../../src/lab/chistributed/expectation.ts';
+import { transcribe } from './transcript.ts';
 
 // This file runs from dist/test/lab/chistributed.
 const folder = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));

@@ -3,8 +3,8 @@
  * `.expected` file. Directives in that file allow for variation: the lines of a `%% any order`
  * block may come in any order, and a `%% either` block lists alternatives.
  */
-import { Expectation } from '../../../src/lab/chistributed/expectation.js';
-import { soak, test } from '../../support/soak.js';
+import { Expectation } from '../../../src/lab/chistributed/expectation.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const text = (...lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 

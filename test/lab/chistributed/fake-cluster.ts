@@ -3,16 +3,16 @@
  * can reach a majority. It responds immediately, or fails after 2 s of virtual time if there is no
  * majority, and it records its calls.
  */
-import { RaftError } from '../../../src/base/errors.js';
+import { RaftError } from '../../../src/base/errors.ts';
 import type {
   QueuedMessage,
   ScriptCluster,
   ScriptMessage,
-} from '../../../src/lab/chistributed/runtime.js';
-import type { NodeReport, ReleasableFault } from '../../../src/lab/faults/nemesis.js';
-import { symmetric } from '../../../src/network/partition.js';
-import type { LinkOptions } from '../../../src/network/rule.js';
-import type { VirtualClock } from './virtual-clock.js';
+} from '../../../src/lab/chistributed/runtime.ts';
+import type { NodeReport, ReleasableFault } from '../../../src/lab/faults/nemesis.ts';
+import { symmetric } from '../../../src/network/partition.ts';
+import type { LinkOptions } from '../../../src/network/rule.ts';
+import type { VirtualClock } from './virtual-clock.ts';
 
 export class FakeCluster implements ScriptCluster {
   readonly nodes: readonly string[];

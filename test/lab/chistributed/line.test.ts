@@ -3,7 +3,7 @@
  * chistributed.
  */
 import test from 'ava';
-import { readLine } from '../../../src/lab/chistributed/line.js';
+import { readLine } from '../../../src/lab/chistributed/line.ts';
 
 function read(line: string): string | undefined {
   const found = readLine(line);

@@ -3,7 +3,7 @@
  * which reimplements the teaching tool chistributed.
  */
 import test from 'ava';
-import { exception, started, transcribeLines } from './transcript.js';
+import { exception, started, transcribeLines } from './transcript.ts';
 
 const all = started('node-1', 'node-2', 'node-3');
 

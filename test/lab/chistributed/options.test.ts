@@ -3,14 +3,14 @@
  * chistributed. The parser must behave like the original's Python option parser.
  */
 import test from 'ava';
-import { commands } from '../../../src/lab/chistributed/commands/commands.js';
+import { commands } from '../../../src/lab/chistributed/commands/commands.ts';
 import {
   type OptionSpec,
   type ParsedOptions,
   parseOptions,
   usageLines,
-} from '../../../src/lab/chistributed/commands/options.js';
-import { splitWords } from '../../../src/lab/chistributed/line.js';
+} from '../../../src/lab/chistributed/commands/options.ts';
+import { splitWords } from '../../../src/lab/chistributed/line.ts';
 
 function optionsOf(command: string): readonly OptionSpec[] {
   return commands.get(command)?.options ?? [];

@@ -3,7 +3,7 @@
  * crash, restart, pause, resume, delay, drop, leader, status and seed.
  */
 import test from 'ava';
-import { started, transcribeLines } from './transcript.js';
+import { started, transcribeLines } from './transcript.ts';
 
 const all = started('node-1', 'node-2', 'node-3');
 

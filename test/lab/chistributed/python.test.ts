@@ -3,7 +3,7 @@
  * reimplements the teaching tool chistributed.
  */
 import test from 'ava';
-import { type JsonValue, pythonLiteral, pythonText } from '../../../src/lab/chistributed/python.js';
+import { type JsonValue, pythonLiteral, pythonText } from '../../../src/lab/chistributed/python.ts';
 
 test('values print as Python prints them', (t) => {
   const rows: readonly (readonly [JsonValue, string])[] = [

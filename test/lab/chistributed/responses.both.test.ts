@@ -2,10 +2,10 @@
  * Tests how responses to `get` and `set` are awaited and printed by `balsa chi`, which reimplements
  * the teaching tool chistributed. With `--wait`, a command blocks until its response arrives.
  */
-import { RaftError } from '../../../src/base/errors.js';
-import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';
-import { soak, test } from '../../support/soak.js';
-import { started, transcribeLines } from './transcript.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.ts';
+import { soak, test } from '../../support/soak.ts';
+import { started, transcribeLines } from './transcript.ts';
 
 const all = started('node-1', 'node-2', 'node-3');
 

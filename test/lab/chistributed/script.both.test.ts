@@ -5,11 +5,11 @@
  */
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readScript } from '../../../src/lab/chistributed/script.js';
-import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.js';
-import { needing } from '../../support/slow.js';
-import { soak, test, times } from '../../support/soak.js';
-import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
+import { readScript } from '../../../src/lab/chistributed/script.ts';
+import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.ts';
+import { needing } from '../../support/slow.ts';
+import { soak, test, times } from '../../support/soak.ts';
+import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.ts';
 
 test('a script may use LF or CRLF, with or without a final newline', async (t) => {
   await using folder = await temporaryFolder();

@@ -5,12 +5,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { runBatchTask } from '../../../src/lab/chistributed/batch-task.js';
-import { Expectation } from '../../../src/lab/chistributed/expectation.js';
-import { runScript } from '../../../src/lab/chistributed/run-script.js';
-import { SimulatedRuntime } from '../../../src/lab/chistributed/simulated.js';
-import { soak, times } from '../../support/soak.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { runBatchTask } from '../../../src/lab/chistributed/batch-task.ts';
+import { Expectation } from '../../../src/lab/chistributed/expectation.ts';
+import { runScript } from '../../../src/lab/chistributed/run-script.ts';
+import { SimulatedRuntime } from '../../../src/lab/chistributed/simulated.ts';
+import { soak, times } from '../../support/soak.ts';
 
 const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
 const scripts = readdirSync(examples).filter((file) => file.endsWith('.chi'));

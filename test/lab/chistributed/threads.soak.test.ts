@@ -3,13 +3,13 @@
  * partitions that hold messages back, injected messages, and starting nodes one by one.
  */
 import test from 'ava';
-import { systemClock } from '../../../src/base/time/clock.js';
-import type { Cluster } from '../../../src/cluster/cluster.js';
-import { Printer } from '../../../src/lab/chistributed/printer.js';
-import type { QueuedMessage } from '../../../src/lab/chistributed/runtime.js';
-import { ThreadRuntime } from '../../../src/lab/chistributed/threads.js';
-import type { ReleasableFault } from '../../../src/lab/faults/nemesis.js';
-import { until } from '../../support/until.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { Printer } from '../../../src/lab/chistributed/printer.ts';
+import type { QueuedMessage } from '../../../src/lab/chistributed/runtime.ts';
+import { ThreadRuntime } from '../../../src/lab/chistributed/threads.ts';
+import type { ReleasableFault } from '../../../src/lab/faults/nemesis.ts';
+import { until } from '../../support/until.ts';
 
 const nodes = ['a', 'b', 'c'];
 

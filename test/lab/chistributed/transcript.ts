@@ -2,14 +2,14 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Clock } from '../../../src/base/time/clock.js';
+import type { Clock } from '../../../src/base/time/clock.ts';
 import {
   type RunScriptOptions,
   type RunScriptResult,
   runScript,
-} from '../../../src/lab/chistributed/run-script.js';
-import { FakeCluster } from './fake-cluster.js';
-import { VirtualClock } from './virtual-clock.js';
+} from '../../../src/lab/chistributed/run-script.ts';
+import { FakeCluster } from './fake-cluster.ts';
+import { VirtualClock } from './virtual-clock.ts';
 
 export interface Transcript extends RunScriptResult {
   readonly stdout: string;

@@ -1,5 +1,5 @@
 /** Provides a virtual clock that jumps to the next timer whenever no other work is pending. */
-import type { Clock, Timer } from '../../../src/base/time/clock.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.ts';
 
 interface Entry {
   readonly dueMs: number;

@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { deletion } from '../../../src/api/basic-store.js';
+import { deletion } from '../../../src/api/basic-store.ts';
 import type {
   Atomic,
   CallOptions,
@@ -20,14 +20,14 @@ import type {
   Value,
   WriteOptions,
   WriteResult,
-} from '../../../src/api/store.js';
-import { noTtlToKeep } from '../../../src/api/store-errors.js';
-import { isRaftError, RaftError, type Settled } from '../../../src/base/errors.js';
-import type { Prng } from '../../../src/base/prng.js';
-import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
-import type { Json } from '../../../src/lab/check/json.js';
-import { isIn, ReferenceStore } from '../check/reference-store.js';
-import type { HurriedClock } from './hurried-clock.js';
+} from '../../../src/api/store.ts';
+import { noTtlToKeep } from '../../../src/api/store-errors.ts';
+import { isRaftError, RaftError, type Settled } from '../../../src/base/errors.ts';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.ts';
+import type { Json } from '../../../src/lab/check/json.ts';
+import { isIn, ReferenceStore } from '../check/reference-store.ts';
+import type { HurriedClock } from './hurried-clock.ts';
 
 export const defects = [
   'stale read',

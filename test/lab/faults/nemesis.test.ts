@@ -5,24 +5,24 @@
  * fault.
  */
 import test from 'ava';
-import { RaftError } from '../../../src/base/errors.js';
-import { Prng } from '../../../src/base/prng.js';
-import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
+import { RaftError } from '../../../src/base/errors.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.ts';
 import {
   diskNames,
   drawPlan,
   memberNames,
   nemesisNames,
   parseNemesis,
-} from '../../../src/lab/faults/fault-plan.js';
+} from '../../../src/lab/faults/fault-plan.ts';
 import {
   type FaultTarget,
   Nemesis,
   type ReleasableFault,
-} from '../../../src/lab/faults/nemesis.js';
-import { cutLinks } from '../../../src/network/partition.js';
-import { resolve } from '../../../src/network/selector.js';
-import { HurriedClock } from './hurried-clock.js';
+} from '../../../src/lab/faults/nemesis.ts';
+import { cutLinks } from '../../../src/network/partition.ts';
+import { resolve } from '../../../src/network/selector.ts';
+import { HurriedClock } from './hurried-clock.ts';
 
 /** A fake cluster of three nodes without a leader, which logs each fault with its time. */
 function notingTarget(clock: HurriedClock): { target: FaultTarget; notes: string[] } {

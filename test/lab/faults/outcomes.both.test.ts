@@ -4,20 +4,20 @@
  * linearizability checker then verifies those results.
  */
 import type { ExecutionContext } from 'ava';
-import type { Store } from '../../../src/api/store.js';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { openClient } from '../../../src/client/port.js';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { openEtcdStore } from '../../../src/etcd/store.js';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { fullLabelOf } from '../../../src/lab/check/label.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
-import { needsOf } from '../../../src/lab/faults/workload.js';
-import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { trials } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
+import type { Store } from '../../../src/api/store.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { openClient } from '../../../src/client/port.ts';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { openEtcdStore } from '../../../src/etcd/store.ts';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import { fullLabelOf } from '../../../src/lab/check/label.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { HistoryRecorder } from '../../../src/lab/faults/recorder.ts';
+import { needsOf } from '../../../src/lab/faults/workload.ts';
+import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { trials } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
 
 /** A run continues until it has recorded this many results of `settle()`. */
 const claimsMin = trials(12, 1_000);

@@ -3,11 +3,11 @@
  * dashboard.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import type { FaultSpec } from '../../../src/lab/faults/fault.js';
-import { faultSentence, linksOf } from '../../../src/lab/faults/sentence.js';
-import { cutLinks, type PartitionShape } from '../../../src/network/partition.js';
-import type { LinkOptions } from '../../../src/network/rule.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { FaultSpec } from '../../../src/lab/faults/fault.ts';
+import { faultSentence, linksOf } from '../../../src/lab/faults/sentence.ts';
+import { cutLinks, type PartitionShape } from '../../../src/network/partition.ts';
+import type { LinkOptions } from '../../../src/network/rule.ts';
 
 const five = ['n1', 'n2', 'n3', 'n4', 'n5'];
 

@@ -4,15 +4,15 @@
  * faulty one. A workload is a mix of random calls, and a history is the record of those calls and
  * their results. As in Jepsen, a process is a logical client that makes one call at a time.
  */
-import { Prng } from '../../../src/base/prng.js';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { operationsOf } from '../../../src/lab/check/operation.js';
-import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
-import { type WorkloadName, workloadNames } from '../../../src/lab/faults/workload.js';
-import { soak, test } from '../../support/soak.js';
-import { type Defect, defects, faultyStore } from './faulty-store.js';
-import { HurriedClock } from './hurried-clock.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import { checkHistory } from '../../../src/lab/check/history-check.ts';
+import { operationsOf } from '../../../src/lab/check/operation.ts';
+import { HistoryRecorder } from '../../../src/lab/faults/recorder.ts';
+import { type WorkloadName, workloadNames } from '../../../src/lab/faults/workload.ts';
+import { soak, test } from '../../support/soak.ts';
+import { type Defect, defects, faultyStore } from './faulty-store.ts';
+import { HurriedClock } from './hurried-clock.ts';
 
 interface Run {
   readonly workload: WorkloadName;

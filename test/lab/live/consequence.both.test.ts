@@ -3,18 +3,18 @@
  * against what a real cluster then does.
  */
 
-import { Prng } from '../../../src/base/prng.js';
-import { createCluster } from '../../../src/index.js';
-import { faultsOf } from '../../../src/lab/live/active-faults.js';
-import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
-import { Controls } from '../../../src/lab/live/controls.js';
-import { confirmationFor } from '../../../src/lab/recording/fault-confirmation.js';
-import { leadersOf } from '../../../src/lab/recording/headline.js';
-import { Projector } from '../../../src/lab/recording/scene.js';
-import { directoryOf } from '../../support/directory.js';
-import { trials } from '../../support/seeds.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { createCluster } from '../../../src/index.ts';
+import { faultsOf } from '../../../src/lab/live/active-faults.ts';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.ts';
+import { Controls } from '../../../src/lab/live/controls.ts';
+import { confirmationFor } from '../../../src/lab/recording/fault-confirmation.ts';
+import { leadersOf } from '../../../src/lab/recording/headline.ts';
+import { Projector } from '../../../src/lab/recording/scene.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { trials } from '../../support/seeds.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
 
 function sceneOf(nodes: string[], ...events: object[]) {
   const states = nodes.map((id, at) => {

@@ -2,8 +2,8 @@
  * Tests the dashboard's console, in which a user types commands such as `get`, `set` and `watch`.
  */
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { Console } from '../../../src/lab/live/console.js';
+import { createCluster } from '../../../src/index.ts';
+import { Console } from '../../../src/lab/live/console.ts';
 
 test.serial(
   'get, set, increment, keys and delete run on the chosen node and return their results as text',

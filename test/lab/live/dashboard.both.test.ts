@@ -4,15 +4,15 @@
  * events. A viewer is an open page. Demo clients are clients that the dashboard runs to generate
  * load.
  */
-import type { Cluster } from '../../../src/index.js';
-import { dashboard } from '../../../src/lab/live/index.js';
-import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
-import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { ask, begin, pathOf } from './request.js';
-import { steadyCluster } from './steady-cluster.js';
-import { Viewer } from './viewer.js';
+import type { Cluster } from '../../../src/index.ts';
+import { dashboard } from '../../../src/lab/live/index.ts';
+import type { Order, OrderResult } from '../../../src/lab/recording/live.ts';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { ask, begin, pathOf } from './request.ts';
+import { steadyCluster } from './steady-cluster.ts';
+import { Viewer } from './viewer.ts';
 
 async function give(url: string, order: Order): Promise<OrderResult> {
   const { text } = await ask(pathOf(url, '/order'), {

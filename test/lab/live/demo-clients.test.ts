@@ -3,8 +3,8 @@
  * clients are the clients that the dashboard runs to generate load.
  */
 import test from 'ava';
-import { DemoClients } from '../../../src/lab/live/demo-clients.js';
-import { verdictText } from '../../../src/lab/recording/headline.js';
+import { DemoClients } from '../../../src/lab/live/demo-clients.ts';
+import { verdictText } from '../../../src/lab/recording/headline.ts';
 
 test('the check is reported as inconclusive if no call has succeeded yet', async (t) => {
   let onCall = (): void => {};

@@ -3,11 +3,11 @@
  * methods.
  */
 import test from 'ava';
-import { majorityLost, noSpace, storeFull } from '../../../src/client/failure.js';
-import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
-import { Controls } from '../../../src/lab/live/controls.js';
-import { errorText } from '../../../src/lab/live/error-text.js';
-import { steadyCluster } from './steady-cluster.js';
+import { majorityLost, noSpace, storeFull } from '../../../src/client/failure.ts';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.ts';
+import { Controls } from '../../../src/lab/live/controls.ts';
+import { errorText } from '../../../src/lab/live/error-text.ts';
+import { steadyCluster } from './steady-cluster.ts';
 
 const methodCall = /\w\((\w+)?\)/;
 

@@ -4,13 +4,13 @@
  * polling the cluster's status.
  */
 import test, { type ExecutionContext } from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
-import { Controls } from '../../../src/lab/live/controls.js';
-import type { LiveCluster } from '../../../src/lab/live/live-cluster.js';
-import type { ClusterEvent } from '../../../src/status/event.js';
-import { steadyCluster } from './steady-cluster.js';
-import { Viewer } from './viewer.js';
+import { createCluster } from '../../../src/index.ts';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.ts';
+import { Controls } from '../../../src/lab/live/controls.ts';
+import type { LiveCluster } from '../../../src/lab/live/live-cluster.ts';
+import type { ClusterEvent } from '../../../src/status/event.ts';
+import { steadyCluster } from './steady-cluster.ts';
+import { Viewer } from './viewer.ts';
 
 /** Records a cluster as the demo dashboard does. */
 function watch(t: ExecutionContext, cluster: LiveCluster) {

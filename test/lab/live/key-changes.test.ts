@@ -3,9 +3,9 @@
  * saving a draft stores.
  */
 import test, { type ExecutionContext } from 'ava';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { draftOf } from '../../../src/lab/live/store/drafts.js';
-import { openKey, saveKey } from '../../../src/lab/live/store/key-changes.js';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { draftOf } from '../../../src/lab/live/store/drafts.ts';
+import { openKey, saveKey } from '../../../src/lab/live/store/key-changes.ts';
 
 async function open(t: ExecutionContext): Promise<Cluster> {
   const cluster = await createCluster({ size: 1, threads: 0 });

@@ -4,16 +4,16 @@
  * it through the data directory's socket.
  */
 import test, { type ExecutionContext } from 'ava';
-import { optionError } from '../../../src/base/options/options.js';
-import { attach } from '../../../src/cli/running-cluster.js';
-import { openAsOperator } from '../../../src/cluster/shared/operator.js';
-import { AttachedCluster } from '../../../src/lab/live/attached-cluster.js';
-import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
-import { Controls } from '../../../src/lab/live/controls.js';
-import type { Order } from '../../../src/lab/recording/live.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
-import { steadyCluster } from './steady-cluster.js';
+import { optionError } from '../../../src/base/options/options.ts';
+import { attach } from '../../../src/cli/running-cluster.ts';
+import { openAsOperator } from '../../../src/cluster/shared/operator.ts';
+import { AttachedCluster } from '../../../src/lab/live/attached-cluster.ts';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.ts';
+import { Controls } from '../../../src/lab/live/controls.ts';
+import type { Order } from '../../../src/lab/recording/live.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
+import { steadyCluster } from './steady-cluster.ts';
 
 const kinds = ['local', 'attached'] as const;
 

@@ -5,14 +5,14 @@
  */
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { recordCluster } from '../../../src/lab/live/recorder.js';
-import type { FaultEvent } from '../../../src/lab/recording/recording.js';
-import { Projector } from '../../../src/lab/recording/scene.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
-import { steadyCluster } from './steady-cluster.js';
-import { Viewer } from './viewer.js';
+import { createCluster } from '../../../src/index.ts';
+import { recordCluster } from '../../../src/lab/live/recorder.ts';
+import type { FaultEvent } from '../../../src/lab/recording/recording.ts';
+import { Projector } from '../../../src/lab/recording/scene.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
+import { steadyCluster } from './steady-cluster.ts';
+import { Viewer } from './viewer.ts';
 
 test.serial('a recording shows the leader, the votes, and the tail of each log', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });

@@ -3,11 +3,11 @@
  * and the page sends commands by posting them to `/order`.
  */
 import test, { type ExecutionContext } from 'ava';
-import type { Viewer } from '../../../src/lab/live/broadcaster.js';
-import { RequestGuard } from '../../../src/lab/live/request-guard.js';
-import { PageServer, type ServerParts } from '../../../src/lab/live/server.js';
-import { until } from '../../support/until.js';
-import { type Asked, ask, begin, pathOf } from './request.js';
+import type { Viewer } from '../../../src/lab/live/broadcaster.ts';
+import { RequestGuard } from '../../../src/lab/live/request-guard.ts';
+import { PageServer, type ServerParts } from '../../../src/lab/live/server.ts';
+import { until } from '../../support/until.ts';
+import { type Asked, ask, begin, pathOf } from './request.ts';
 
 const html =
   '<style>p {}</style><p>page</p><script type="application/json">{}</script><script>1</script>';

@@ -1,5 +1,5 @@
 /** Provides a cluster whose leader stays the same, however busy the machine is. */
-import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.ts';
 
 /**
  * Resolves once there is a leader and all logs are equal. The election timeout is longer than any

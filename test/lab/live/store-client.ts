@@ -1,7 +1,7 @@
 /** Provides a client that queries the dashboard's server about the store, as the page does. */
-import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
-import type { Part, StoreQueries, StoreResponses } from '../../../src/lab/recording/store-view.js';
-import { ask, pathOf } from './request.js';
+import type { Order, OrderResult } from '../../../src/lab/recording/live.ts';
+import type { Part, StoreQueries, StoreResponses } from '../../../src/lab/recording/store-view.ts';
+import { ask, pathOf } from './request.ts';
 
 export interface StoreClient {
   /** Sends a query, and rejects with the server's reason if it fails. */

@@ -5,15 +5,15 @@
  */
 
 import { once } from 'node:events';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { type Cluster, createCluster } from '../../../src/index.js';
-import { dashboard } from '../../../src/lab/live/index.js';
-import { Growth } from '../../../src/lab/live/store/growth.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { countAll } from '../../support/whole-store.js';
-import { type StoreClient, storeClient } from './store-client.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { type Cluster, createCluster } from '../../../src/index.ts';
+import { dashboard } from '../../../src/lab/live/index.ts';
+import { Growth } from '../../../src/lab/live/store/growth.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { countAll } from '../../support/whole-store.ts';
+import { type StoreClient, storeClient } from './store-client.ts';
 
 async function open(t, options = {}): Promise<{ cluster: Cluster; page: StoreClient }> {
   const cluster = await createCluster({ size: 1, threads: 0, ...options });

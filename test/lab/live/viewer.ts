@@ -2,8 +2,8 @@
  * Provides a subscriber to the dashboard's recording that can wait for a matching event or scene
  * (the cluster's state at one moment).
  */
-import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
-import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.ts';
+import { Projector, type Scene } from '../../../src/lab/recording/scene.ts';
 
 export class Viewer {
   readonly #projector = new Projector();

@@ -3,11 +3,11 @@
  * console.
  */
 import test, { type ExecutionContext } from 'ava';
-import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
-import { Controls } from '../../../src/lab/live/controls.js';
-import { writeSteps } from '../../../src/lab/recording/write-progress.js';
-import { steadyCluster } from './steady-cluster.js';
-import { Viewer } from './viewer.js';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.ts';
+import { Controls } from '../../../src/lab/live/controls.ts';
+import { writeSteps } from '../../../src/lab/recording/write-progress.ts';
+import { steadyCluster } from './steady-cluster.ts';
+import { Viewer } from './viewer.ts';
 
 async function openConsole(t: ExecutionContext) {
   const cluster = await steadyCluster({ size: 3, threads: 0 });

@@ -3,8 +3,8 @@
  * the user's own function.
  */
 import test from 'ava';
-import { runLoad } from '../../../src/lab/load/load.js';
-import { Windows } from '../../../src/lab/load/windows.js';
+import { runLoad } from '../../../src/lab/load/load.ts';
+import { Windows } from '../../../src/lab/load/windows.ts';
 
 test('the value passed to a custom call is not overwritten while the call is pending', async (t) => {
   const customCall = async (_: string, value: Uint8Array) => {

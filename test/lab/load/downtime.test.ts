@@ -5,14 +5,14 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Prng } from '../../../src/base/prng.js';
-import { nextTurn } from '../../../src/base/time/clock.js';
-import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.js';
-import { summarizeLatencies } from '../../../src/lab/load/latency.js';
-import { runLoad } from '../../../src/lab/load/load.js';
-import type { CustomCall } from '../../../src/lab/load/load-options.js';
-import { ManualClock } from '../../client/manual-clock.js';
-import { propertySeed } from '../../support/seeds.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { nextTurn } from '../../../src/base/time/clock.ts';
+import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.ts';
+import { summarizeLatencies } from '../../../src/lab/load/latency.ts';
+import { runLoad } from '../../../src/lab/load/load.ts';
+import type { CustomCall } from '../../../src/lab/load/load-options.ts';
+import { ManualClock } from '../../client/manual-clock.ts';
+import { propertySeed } from '../../support/seeds.ts';
 
 interface Write {
   readonly startMs: number;

@@ -7,26 +7,26 @@
  * that a load made, for `verifyLoad()`. A timeline reports the results for each interval of a run.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { clientsOnPool, type LoadPool } from '../../../src/lab/load/clients.js';
-import { customCallOf } from '../../../src/lab/load/custom-workload.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { clientsOnPool, type LoadPool } from '../../../src/lab/load/clients.ts';
+import { customCallOf } from '../../../src/lab/load/custom-workload.ts';
 import {
   countLatency,
   emptyLatencies,
   type LatencyCounts,
   summarizeLatencies,
-} from '../../../src/lab/load/latency.js';
-import { type LoadReport, runLoad } from '../../../src/lab/load/load.js';
-import type { LoadOptions } from '../../../src/lab/load/load-options.js';
+} from '../../../src/lab/load/latency.ts';
+import { type LoadReport, runLoad } from '../../../src/lab/load/load.ts';
+import type { LoadOptions } from '../../../src/lab/load/load-options.ts';
 import {
   countDone,
   countWait,
   emptyTimeline,
   summarizeTimeline,
-} from '../../../src/lab/load/timeline.js';
-import { acknowledge, emptyWriteRecord, verifyLoad } from '../../../src/lab/load/write-record.js';
-import { FakeCluster } from '../../client/fake-cluster.js';
-import { type Watched, watch } from '../../client/watch.js';
+} from '../../../src/lab/load/timeline.ts';
+import { acknowledge, emptyWriteRecord, verifyLoad } from '../../../src/lab/load/write-record.ts';
+import { FakeCluster } from '../../client/fake-cluster.ts';
+import { type Watched, watch } from '../../client/watch.ts';
 
 type Options = Partial<Omit<LoadOptions, 'store' | 'clock'>>;
 

@@ -4,11 +4,11 @@
  * write that was rejected but stored anyway.
  */
 import test from 'ava';
-import type { Store, Value } from '../../../src/api/store.js';
-import { RaftError } from '../../../src/base/errors.js';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { SteadyLoad } from '../../../src/lab/load/steady-load.js';
-import { type Verification, verifyLoad } from '../../../src/lab/load/write-record.js';
+import type { Store, Value } from '../../../src/api/store.ts';
+import { RaftError } from '../../../src/base/errors.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { SteadyLoad } from '../../../src/lab/load/steady-load.ts';
+import { type Verification, verifyLoad } from '../../../src/lab/load/write-record.ts';
 
 type Fault = 'none' | 'lost' | 'rejected' | 'ghost' | 'unknown' | 'unknown but done';
 

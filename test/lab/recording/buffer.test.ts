@@ -3,8 +3,8 @@
  * important ones to stay within a size limit.
  */
 import test from 'ava';
-import { RecordingBuffer } from '../../../src/lab/recording/buffer.js';
-import type { RecordedEvent, Recording } from '../../../src/lab/recording/recording.js';
+import { RecordingBuffer } from '../../../src/lab/recording/buffer.ts';
+import type { RecordedEvent, Recording } from '../../../src/lab/recording/recording.ts';
 
 const eventsMax = 100;
 

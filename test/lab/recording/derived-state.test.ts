@@ -4,11 +4,11 @@
  * only the last few entries (the tail) of each node's log.
  */
 import test from 'ava';
-import { allVoting } from '../../../src/lab/recording/members.js';
-import { Projector } from '../../../src/lab/recording/scene.js';
-import { endOf, steadyLogs } from '../../../src/lab/recording/steady-logs.js';
-import { voteCounts } from '../../../src/lab/recording/votes.js';
-import { holdersOf } from '../../../src/lab/recording/write-progress.js';
+import { allVoting } from '../../../src/lab/recording/members.ts';
+import { Projector } from '../../../src/lab/recording/scene.ts';
+import { endOf, steadyLogs } from '../../../src/lab/recording/steady-logs.ts';
+import { voteCounts } from '../../../src/lab/recording/votes.ts';
+import { holdersOf } from '../../../src/lab/recording/write-progress.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 

@@ -3,8 +3,8 @@
  * (column) per client.
  */
 import test from 'ava';
-import { lanesOf } from '../../../src/lab/recording/lanes.js';
-import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
+import { lanesOf } from '../../../src/lab/recording/lanes.ts';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.ts';
 
 const failure: RecordedEvent = { at: 99, kind: 'failure', text: 'wrong' };
 

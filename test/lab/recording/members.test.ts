@@ -4,10 +4,10 @@
  * events that the dashboard displays.
  */
 import test from 'ava';
-import { headline, subline } from '../../../src/lab/recording/headline.js';
-import { MemberNarrator, membershipStatusOf } from '../../../src/lab/recording/members.js';
-import { Projector } from '../../../src/lab/recording/scene.js';
-import { joint, membersAt, nodeAt, replacement } from './replacement.js';
+import { headline, subline } from '../../../src/lab/recording/headline.ts';
+import { MemberNarrator, membershipStatusOf } from '../../../src/lab/recording/members.ts';
+import { Projector } from '../../../src/lab/recording/scene.ts';
+import { joint, membersAt, nodeAt, replacement } from './replacement.ts';
 
 const initialMembers = ['n1', 'n2', 'n3'];
 

@@ -1,10 +1,10 @@
 /** Provides a sample recording in which a new node replaces `n2`, with one step per second. */
-import { type MemberLists, membersEvent } from '../../../src/lab/recording/members.js';
+import { type MemberLists, membersEvent } from '../../../src/lab/recording/members.ts';
 import type {
   MembersEvent,
   NodeEvent,
   RecordedEvent,
-} from '../../../src/lab/recording/recording.js';
+} from '../../../src/lab/recording/recording.ts';
 
 const initialMembers = ['n1', 'n2', 'n3'];
 

@@ -7,8 +7,8 @@ import type {
   FaultEvent,
   MessageEvent,
   RecordedEvent,
-} from '../../../src/lab/recording/recording.js';
-import { Projector } from '../../../src/lab/recording/scene.js';
+} from '../../../src/lab/recording/recording.ts';
+import { Projector } from '../../../src/lab/recording/scene.ts';
 
 const message = { kind: 'message', from: 'n1', to: 'n2', type: 'Heartbeat', text: '' } as const;
 const heartbeat: MessageEvent = { ...message, until: 100 };

@@ -8,7 +8,7 @@ import {
   durationText,
   exactDurationText,
   momentText,
-} from '../../../src/lab/recording/times.js';
+} from '../../../src/lab/recording/times.ts';
 
 test('a measured duration is rounded to about three digits, in its largest units', (t) => {
   const cases = [

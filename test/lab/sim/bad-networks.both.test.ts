@@ -4,8 +4,8 @@
  * prediction.
  */
 import test from 'ava';
-import { experimentCount, runSeed } from '../../mutation/network-seeds.js';
-import { seedsOf } from '../../support/seeds.js';
+import { experimentCount, runSeed } from '../../mutation/network-seeds.ts';
+import { seedsOf } from '../../support/seeds.ts';
 
 for (const seed of seedsOf('bad networks', { quick: experimentCount, full: 500 })) {
   // The two experiments with packet loss need many writes for a stable mean.

@@ -5,17 +5,17 @@
  * scenario reduces it to a minimal one that still fails.
  */
 
-import { Prng } from '../../../src/base/prng.js';
-import type { PlannedFault } from '../../../src/lab/faults/fault.js';
-import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { base, writes } from '../../mutation/plan.js';
-import { hangMs } from '../../support/hang.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak, test } from '../../support/soak.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { PlannedFault } from '../../../src/lab/faults/fault.ts';
+import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.ts';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { shrinkScenario } from '../../../src/lab/sim/shrink.ts';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { base, writes } from '../../mutation/plan.ts';
+import { hangMs } from '../../support/hang.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak, test } from '../../support/soak.ts';
 
 const changing = (seed: number): Scenario => drawScenario(seed, { changes: true });
 const changesOf = ({ faults }: Scenario) =>

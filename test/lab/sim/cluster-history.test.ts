@@ -3,9 +3,9 @@
  * Section numbers refer to the Raft paper.
  */
 import test from 'ava';
-import { ClusterHistory } from '../../../src/lab/sim/checks/cluster-history.js';
-import type { Entry } from '../../../src/raft/index.js';
-import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.js';
+import { ClusterHistory } from '../../../src/lab/sim/checks/cluster-history.ts';
+import type { Entry } from '../../../src/raft/index.ts';
+import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.ts';
 
 interface Books {
   readonly ledger: ClusterHistory;

@@ -4,10 +4,10 @@
  * trace is the list of all its events.
  */
 import test from 'ava';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../../support/hang.js';
-import { seedsOf } from '../../support/seeds.js';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { hangMs } from '../../support/hang.ts';
+import { seedsOf } from '../../support/seeds.ts';
 
 const run = (seed: number) => runScenario(drawScenario(seed, { coordinator: true }));
 

@@ -6,10 +6,10 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak, test } from '../../support/soak.js';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const fixture = fileURLToPath(new URL('fixtures/digests.js', import.meta.url));
 /** Seeds of short runs: some in memory, some with a write-ahead log and disks that fail. */

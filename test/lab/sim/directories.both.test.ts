@@ -3,9 +3,9 @@
  * are lost, unmounted or restored from old copies.
  */
 
-import { seedsOf } from '../../support/seeds.js';
-import { sized, test } from '../../support/soak.js';
-import { runSeeds } from './directories/simulation.js';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, test } from '../../support/soak.ts';
+import { runSeeds } from './directories/simulation.ts';
 
 sized(
   'damaged disks never cause an empty or outdated store to open, and the recovery advice in errors works @slow',

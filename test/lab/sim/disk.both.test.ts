@@ -4,10 +4,10 @@
  * log storage has to pass.
  */
 import test from 'ava';
-import { MemoryDisk as Disk } from '../../../src/lab/sim/disk/disk.js';
-import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { testConformance } from '../../storage/conformance.js';
-import { makeEntry } from '../../storage/model.js';
+import { MemoryDisk as Disk } from '../../../src/lab/sim/disk/disk.ts';
+import { VirtualTime } from '../../../src/lab/sim/virtual-time.ts';
+import { testConformance } from '../../storage/conformance.ts';
+import { makeEntry } from '../../storage/model.ts';
 
 const sizes = { logBytesMax: 8192, entryBytesMax: 512, entriesMax: 64, snapshotBytesMax: 256 };
 

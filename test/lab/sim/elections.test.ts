@@ -4,11 +4,11 @@
  * with values that can be derived by hand. A trial is one crash and the elections that follow it.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { Disk } from '../../../src/lab/sim/elections/disk.js';
-import { model, planSeries } from '../../../src/lab/sim/elections/figure-16.js';
-import { type ElectionSetup, electionTrials } from '../../../src/lab/sim/elections/trial.js';
-import type { Ready } from '../../../src/raft/index.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { Disk } from '../../../src/lab/sim/elections/disk.ts';
+import { model, planSeries } from '../../../src/lab/sim/elections/figure-16.ts';
+import { type ElectionSetup, electionTrials } from '../../../src/lab/sim/elections/trial.ts';
+import type { Ready } from '../../../src/raft/index.ts';
 
 function run(count: number, changes: Partial<ElectionSetup>, seed = 1) {
   const trials = electionTrials({ minMs: 150, maxMs: 300, ...model, ...changes }, new Prng(seed));

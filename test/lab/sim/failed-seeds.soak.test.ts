@@ -7,9 +7,9 @@
  * to find out whether a failed write was applied.
  */
 import test from 'ava';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { mutants } from '../../mutation/mutants.js';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { mutants } from '../../mutation/mutants.ts';
 
 for (const [seed, why] of [
   [27, 'a finished transaction commits no further writes'],

@@ -4,8 +4,8 @@
  * from the measured one.
  */
 import test from 'ava';
-import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
-import { largestGap, originalQuantiles } from '../../../src/lab/sim/elections/original.js';
+import { planSeries } from '../../../src/lab/sim/elections/figure-16.ts';
+import { largestGap, originalQuantiles } from '../../../src/lab/sim/elections/original.ts';
 
 for (const range of ['12–24', '50–100', '150–175'] as const) {
   test(`with election timeouts of ${range} ms, downtimes are close to Ongaro's quantiles (Figure 16)`, (t) => {

@@ -5,12 +5,12 @@
  * last few syncs, and `isExpectedError()` tells whether an injected fault explains an error.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
-import { StorageSummary, SummaryHistory } from '../../../src/lab/sim/disk/storage-summary.js';
-import type { Storage } from '../../../src/storage/index.js';
-import { testConformance } from '../../storage/conformance.js';
-import { makeEntry } from '../../storage/model.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { FileDisk } from '../../../src/lab/sim/disk/file-disk.ts';
+import { StorageSummary, SummaryHistory } from '../../../src/lab/sim/disk/storage-summary.ts';
+import type { Storage } from '../../../src/storage/index.ts';
+import { testConformance } from '../../storage/conformance.ts';
+import { makeEntry } from '../../storage/model.ts';
 
 interface Created {
   readonly disk: FileDisk;

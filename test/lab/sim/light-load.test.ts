@@ -5,11 +5,11 @@
  * node stops running without the others being told, whereas a pause is announced.
  */
 import test, { type ExecutionContext } from 'ava';
-import type { SimNode } from '../../../src/lab/sim/node.js';
-import { World } from '../../../src/lab/sim/world.js';
-import { base } from '../../mutation/plan.js';
-import { hostActors } from './sharing/host.js';
-import { SharingMachine } from './sharing/machine.js';
+import type { SimNode } from '../../../src/lab/sim/node.ts';
+import { World } from '../../../src/lab/sim/world.ts';
+import { base } from '../../mutation/plan.ts';
+import { hostActors } from './sharing/host.ts';
+import { SharingMachine } from './sharing/machine.ts';
 
 /** The default timers. Without pre-vote, each needless timeout raises the term. */
 const options = {

@@ -5,8 +5,8 @@
  * sessions.
  */
 import test from 'ava';
-import { lostCalls } from '../../../src/lab/sim/checks/lost-calls.js';
-import { base, crash } from '../../mutation/plan.js';
+import { lostCalls } from '../../../src/lab/sim/checks/lost-calls.ts';
+import { base, crash } from '../../mutation/plan.ts';
 
 const [unknown, forgotten] = [
   'without faults every outcome is known',

@@ -6,10 +6,10 @@
 import { availableParallelism } from 'node:os';
 import test from 'ava';
 import { Piscina } from 'piscina';
-import type { RunResult } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../../support/hang.js';
-import { seedsOf } from '../../support/seeds.js';
+import type { RunResult } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { hangMs } from '../../support/hang.ts';
+import { seedsOf } from '../../support/seeds.ts';
 
 const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
 

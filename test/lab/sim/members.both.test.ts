@@ -4,14 +4,14 @@
  * reports from other projects, whose situations the tests reproduce.
  */
 import type { ExecutionContext } from 'ava';
-import { Caller } from '../../../src/lab/faults/caller.js';
-import { convergenceProblem, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
-import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import type { Goal } from '../../../src/lab/sim/members/goal.js';
-import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
-import { small, stubborn } from '../../mutation/plan.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
+import { Caller } from '../../../src/lab/faults/caller.ts';
+import { convergenceProblem, leaderOf } from '../../../src/lab/sim/checks/agreement.ts';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.ts';
+import type { Goal } from '../../../src/lab/sim/members/goal.ts';
+import type { ScenarioOptions } from '../../../src/lab/sim/scenario.ts';
+import { small, stubborn } from '../../mutation/plan.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const timeoutMs = 30_000;
 

@@ -7,15 +7,15 @@ import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { runCommandLine } from '../../../src/cli/command-line.js';
-import { createCluster } from '../../../src/index.js';
-import { type LoggedLine, playBack } from '../../../src/lab/sim/playback.js';
-import { PlaybackProbe } from '../../../src/lab/sim/recording/playback-probe.js';
-import type { InputRecord } from '../../../src/replica/input-log/input-log.js';
-import { readInputLog } from '../../../src/replica/input-log/input-log-file.js';
-import type { Ended } from '../../cli/balsa.js';
-import { inProcess } from '../../cli/in-process.js';
-import { soak, test } from '../../support/soak.js';
+import { runCommandLine } from '../../../src/cli/command-line.ts';
+import { createCluster } from '../../../src/index.ts';
+import { type LoggedLine, playBack } from '../../../src/lab/sim/playback.ts';
+import { PlaybackProbe } from '../../../src/lab/sim/recording/playback-probe.ts';
+import type { InputRecord } from '../../../src/replica/input-log/input-log.ts';
+import { readInputLog } from '../../../src/replica/input-log/input-log-file.ts';
+import type { Ended } from '../../cli/balsa.ts';
+import { inProcess } from '../../cli/in-process.ts';
+import { soak, test } from '../../support/soak.ts';
 
 /** A cluster that loses its leader twice, once to a crash, and whose log is trimmed. */
 async function record(directory: string): Promise<void> {

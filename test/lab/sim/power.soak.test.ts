@@ -3,10 +3,10 @@
  * corruption. "Pitfall N" refers to a row of the table in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import type { FaultSpec } from '../../../src/lab/faults/fault.js';
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import type { FaultSpec } from '../../../src/lab/faults/fault.ts';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
 
 /** A scenario of three nodes on disk, whose only faults are those that `faultsOf` returns. */
 function onDisks(seed: number, faultsOf: (at: number) => FaultSpec): Scenario {

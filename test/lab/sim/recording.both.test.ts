@@ -3,13 +3,13 @@
  * dashboard. A scenario is a list of operations and faults generated from a seed, and its trace is
  * the list of all events in the run.
  */
-import { MemberNarrator } from '../../../src/lab/recording/members.js';
-import { Projector } from '../../../src/lab/recording/scene.js';
-import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { lazy } from '../../support/lazy.js';
-import { soak, test } from '../../support/soak.js';
+import { MemberNarrator } from '../../../src/lab/recording/members.ts';
+import { Projector } from '../../../src/lab/recording/scene.ts';
+import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.ts';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { lazy } from '../../support/lazy.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const scenario = drawScenario(7);
 const run = lazy(() => recordScenario(7, scenario));

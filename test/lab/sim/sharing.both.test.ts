@@ -3,11 +3,11 @@
  * a simulated machine with random faults.
  */
 import test from 'ava';
-import { type WorkloadName, workloads } from '../../support/open-loop.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, soak } from '../../support/soak.js';
-import { runSharedOpenLoop } from './sharing/open-loop.js';
-import { runSeeds, runSharingSeed } from './sharing/simulation.js';
+import { type WorkloadName, workloads } from '../../support/open-loop.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, soak } from '../../support/soak.ts';
+import { runSharedOpenLoop } from './sharing/open-loop.ts';
+import { runSeeds, runSharingSeed } from './sharing/simulation.ts';
 
 test('a shared store stays linearizable and violates no invariant through faults and host failovers @slow', async (t) => {
   t.timeout(3_600_000);

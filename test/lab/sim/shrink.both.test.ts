@@ -5,12 +5,12 @@
  */
 import { existsSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
-import { testSource, timelineOf } from '../../../src/lab/sim/report.js';
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
-import { type RunResult, runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak, test } from '../../support/soak.js';
+import { testSource, timelineOf } from '../../../src/lab/sim/report.ts';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { shrinkScenario } from '../../../src/lab/sim/shrink.ts';
+import { type RunResult, runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const nothing: Omit<RunResult, 'violation'> = {
   seed: 1,

@@ -2,11 +2,11 @@
  * Tests the simulator's swarm testing, in which each seed generates a scenario with its own mix of
  * faults, operations and options. The scenarios must be varied and valid, and must pass.
  */
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../../support/hang.js';
-import { soak, test } from '../../support/soak.js';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { runScenario } from '../../../src/lab/sim/simulation.ts';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import { hangMs } from '../../support/hang.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 

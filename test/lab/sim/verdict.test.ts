@@ -3,8 +3,8 @@
  * describes a failure.
  */
 import test from 'ava';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import { verdictOf } from '../../../src/lab/sim/checks/verdict.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.ts';
+import { verdictOf } from '../../../src/lab/sim/checks/verdict.ts';
 
 const set = { process: 0, op: 'set', key: 'x' } as const;
 const get = { process: 1, op: 'get', key: 'x' } as const;

@@ -6,10 +6,10 @@
  * "Pitfall N" refers to a row of the table in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import type { SimFrame } from '../../../src/lab/sim/inbox.js';
-import { Inbox } from '../../../src/lab/sim/inbox.js';
-import { LocalClock, VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { Wiring } from '../../../src/lab/sim/wire.js';
+import type { SimFrame } from '../../../src/lab/sim/inbox.ts';
+import { Inbox } from '../../../src/lab/sim/inbox.ts';
+import { LocalClock, VirtualTime } from '../../../src/lab/sim/virtual-time.ts';
+import { Wiring } from '../../../src/lab/sim/wire.ts';
 
 interface Bench {
   readonly wiring: Wiring;

@@ -9,9 +9,9 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { failureOf, persist } from './programs.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { type Sim, simulate } from '../../../src/lab/test/index.ts';
+import { failureOf, persist } from './programs.ts';
 
 const ignore = () => {};
 const plain = (calls: readonly string[]) =>

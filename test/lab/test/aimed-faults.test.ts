@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { failureOf, persist } from './programs.js';
+import { type Sim, simulate } from '../../../src/lab/test/index.ts';
+import { failureOf, persist } from './programs.ts';
 
 const ignore = () => {};
 const stateMachine = new URL('machines/fixtures/tables.js?table=plain', import.meta.url);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { build } from 'esbuild';
-import { addPackages, emptyProject, type ProjectFiles, run } from '../../package/project.js';
+import { addPackages, emptyProject, type ProjectFiles, run } from '../../package/project.ts';
 
 /**
  * The shared test code. It needs `test`, the imports below, and `fakes`, whose functions each

@@ -23,11 +23,11 @@ import {
   sleep,
   systemClock,
   wallClockMs,
-} from '../../../src/base/time/clock.js';
-import { inside, installAmbient } from '../../../src/lab/test/ambient/ambient.js';
-import { fakeAsNodeTest, fakeAsSinon } from '../../host/fixtures/fakes.js';
-import { cases, globals } from './ambient/cases.js';
-import { hourMs, SmallWorld, simulated, startMs } from './ambient/small-world.js';
+} from '../../../src/base/time/clock.ts';
+import { inside, installAmbient } from '../../../src/lab/test/ambient/ambient.ts';
+import { fakeAsNodeTest, fakeAsSinon } from '../../host/fixtures/fakes.ts';
+import { cases, globals } from './ambient/cases.ts';
+import { hourMs, SmallWorld, simulated, startMs } from './ambient/small-world.ts';
 
 const kept = {
   setTimeout,

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { type Client, outside } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { codeOf } from '../../api/suite/stage.js';
-import { byHand } from './programs.js';
+import { type Client, outside } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { codeOf } from '../../api/suite/stage.ts';
+import { byHand } from './programs.ts';
 
 const refused = 'RAFT_INVALID_OPTION';
 

@@ -3,10 +3,10 @@
  * the arguments of a call that it delays.
  */
 import test from 'ava';
-import { codecs } from '../../../src/api/codec.js';
-import { writtenKeys } from '../../../src/lab/test/calls/call.js';
-import { argumentOf, valuesOf } from '../../../src/lab/test/calls/call-table.js';
-import { copyArguments } from '../../../src/lab/test/calls/held-calls.js';
+import { codecs } from '../../../src/api/codec.ts';
+import { writtenKeys } from '../../../src/lab/test/calls/call.ts';
+import { argumentOf, valuesOf } from '../../../src/lab/test/calls/call-table.ts';
+import { copyArguments } from '../../../src/lab/test/calls/held-calls.ts';
 
 const call = (method: string, ...args: unknown[]) => ({ method, args });
 

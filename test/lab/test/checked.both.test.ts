@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Client, connect, createCluster, openStore, type Store } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, test } from '../../support/soak.js';
-import { simulateEach } from './many-seeds.js';
-import { byHand, failureOf, twoCount } from './programs.js';
+import { type Client, connect, createCluster, openStore, type Store } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, test } from '../../support/soak.ts';
+import { simulateEach } from './many-seeds.ts';
+import { byHand, failureOf, twoCount } from './programs.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 3, full: 2_000 });
 

@@ -7,12 +7,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client, Fault, RaftError } from '../../../src/index.js';
-import { type SimCluster, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../support/seeds.js';
-import { soak, test } from '../../support/soak.js';
-import { simulateEach } from './many-seeds.js';
-import { byHand, countOnce, persist } from './programs.js';
+import type { Client, Fault, RaftError } from '../../../src/index.ts';
+import { type SimCluster, simulate } from '../../../src/lab/test/index.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { soak, test } from '../../support/soak.ts';
+import { simulateEach } from './many-seeds.ts';
+import { byHand, countOnce, persist } from './programs.ts';
 
 test('a client that is cut off cannot read, and loses its lock after ttlMs @slow', async (t) => {
   await byHand(async (sim) => {

@@ -3,7 +3,7 @@
  * writes, which never wait for it.
  */
 import test from 'ava';
-import { simulate } from '../../../src/lab/test/index.js';
+import { simulate } from '../../../src/lab/test/index.ts';
 
 /** Resolves to the error of `slow`, which runs while another client calls `busy` without a pause. */
 async function errorOf(busy, slow) {

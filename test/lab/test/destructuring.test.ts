@@ -3,12 +3,12 @@
  * work after being destructured.
  */
 import test from 'ava';
-import { methodTable } from '../../../src/api/method-table.js';
-import { Prng } from '../../../src/base/prng.js';
-import { createCluster } from '../../../src/index.js';
-import { customCallOf } from '../../../src/lab/load/custom-workload.js';
-import { virtually } from '../../features/queue/helpers.js';
-import { callDestructured, membersOf, storeCalls } from '../../support/destructuring.js';
+import { methodTable } from '../../../src/api/method-table.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { createCluster } from '../../../src/index.ts';
+import { customCallOf } from '../../../src/lab/load/custom-workload.ts';
+import { virtually } from '../../features/queue/helpers.ts';
+import { callDestructured, membersOf, storeCalls } from '../../support/destructuring.ts';
 
 const stateMachine = new URL('../../cluster/fixtures/echo-machine.js', import.meta.url);
 const ofClient = [...Object.keys(methodTable), ...membersOf('balsa Client')];

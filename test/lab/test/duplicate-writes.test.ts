@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { byHand, failureOf } from './programs.js';
+import { directoryOf } from '../../support/directory.ts';
+import { byHand, failureOf } from './programs.ts';
 
 class Options {
   get once(): string {

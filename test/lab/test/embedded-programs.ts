@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client, RaftError } from '../../../src/index.js';
-import type { Sim, SimulateOptions } from '../../../src/lab/test/index.js';
+import type { Client, RaftError } from '../../../src/index.ts';
+import type { Sim, SimulateOptions } from '../../../src/lab/test/index.ts';
 
 interface Program {
   readonly options?: SimulateOptions;

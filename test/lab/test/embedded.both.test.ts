@@ -2,10 +2,10 @@
  * Tests that the default faults of `simulate()` cause no false alarms for applications that are
  * correct on an embedded store and passed in an earlier release.
  */
-import { seedsOf } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
-import { programs } from './embedded-programs.js';
-import { simulateEach } from './many-seeds.js';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
+import { programs } from './embedded-programs.ts';
+import { simulateEach } from './many-seeds.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 5, full: 500 });
 

@@ -8,13 +8,13 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Client, connect, openStore, type RaftError } from '../../../src/index.js';
-import { faultNames } from '../../../src/lab/test/faults/names.js';
-import { type SimulateOptions, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized, test } from '../../support/soak.js';
-import { simulateEach } from './many-seeds.js';
-import { countOnce, failureOf, twoCount } from './programs.js';
+import { type Client, connect, openStore, type RaftError } from '../../../src/index.ts';
+import { faultNames } from '../../../src/lab/test/faults/names.ts';
+import { type SimulateOptions, simulate } from '../../../src/lab/test/index.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized, test } from '../../support/soak.ts';
+import { simulateEach } from './many-seeds.ts';
+import { countOnce, failureOf, twoCount } from './programs.ts';
 
 const slow = { faults: ['slow-call'] } as const;
 const losses = { faults: ['connection-loss'] } as const;

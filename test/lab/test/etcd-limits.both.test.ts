@@ -2,11 +2,11 @@
  * Tests that an application that targets etcd gets the same limits and errors in `simulate()` as on
  * a real etcd.
  */
-import { openStore } from '../../../src/index.js';
-import type { SimulateOptions } from '../../../src/lab/test/index.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { test } from '../../support/soak.js';
-import { byHand } from './programs.js';
+import { openStore } from '../../../src/index.ts';
+import type { SimulateOptions } from '../../../src/lab/test/index.ts';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.ts';
+import { test } from '../../support/soak.ts';
+import { byHand } from './programs.ts';
 
 const etcd = etcdOfFile(quickEtcd);
 const keys = (count: number, prefix = 'k:') =>

@@ -7,11 +7,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../../../src/index.js';
-import type { Sim } from '../../../src/lab/test/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs.js';
+import type { Client } from '../../../src/index.ts';
+import type { Sim } from '../../../src/lab/test/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs.ts';
 
 const doubled = twoCount(countBlindly);
 

@@ -8,12 +8,12 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listQueues, openQueue } from '../../../src/features/queue/index.js';
-import { lanesOf } from '../../../src/lab/recording/lanes.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { failureOf } from './programs.js';
+import { listQueues, openQueue } from '../../../src/features/queue/index.ts';
+import { lanesOf } from '../../../src/lab/recording/lanes.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { failureOf } from './programs.ts';
 
 const ignore = () => {};
 const quickly = { faults: 'none', shrink: false };

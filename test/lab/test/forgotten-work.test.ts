@@ -5,11 +5,11 @@
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import type { Client } from '../../../src/index.js';
-import { type SimulatedTest, simulate } from '../../../src/lab/test/index.js';
-import { failureOf } from './programs.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import type { Client } from '../../../src/index.ts';
+import { type SimulatedTest, simulate } from '../../../src/lab/test/index.ts';
+import { failureOf } from './programs.ts';
 
 async function save(store: Client): Promise<void> {
   await store.set('a', 1);

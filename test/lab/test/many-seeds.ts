@@ -6,9 +6,9 @@ import type {
   SimulatedTest,
   SimulateOptions,
   SimulationReport,
-} from '../../../src/lab/test/index.js';
-import { simulateWith } from '../../../src/lab/test/simulate.js';
-import { smallBoundsOf } from '../../support/small-limits.js';
+} from '../../../src/lab/test/index.ts';
+import { simulateWith } from '../../../src/lab/test/simulate.ts';
+import { smallBoundsOf } from '../../support/small-limits.ts';
 
 interface EachOptions extends Omit<SimulateOptions, 'seeds'> {
   readonly seeds: readonly number[];

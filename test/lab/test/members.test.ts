@@ -1,6 +1,6 @@
 /** Tests membership changes through `sim.cluster` inside `simulate()`. */
 import test from 'ava';
-import { simulate } from '../../../src/lab/test/index.js';
+import { simulate } from '../../../src/lab/test/index.ts';
 
 test.serial(
   'nodes can be added, promoted, replaced and removed under random faults while a client reads @slow',

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { simulate } from '../../../src/lab/test/index.js';
+import { simulate } from '../../../src/lab/test/index.ts';
 
 test('a watch moves from a deposed leader to the new one, although its client was cut off during the election', async (t) => {
   await simulate({ seed: 1, faults: 'none' }, async ({ cluster, run, cutOff }) => {

@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../support/seeds.js';
-import { failureOf } from './programs.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { type Sim, simulate } from '../../../src/lab/test/index.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { failureOf } from './programs.ts';
 
 const races = { faults: 'none', checkRepeat: false } as const;
 const withoutLines = (calls: readonly string[]) =>

@@ -1,13 +1,13 @@
 /** Provides small programs and helpers that the tests of `simulate()` share. */
 import assert from 'node:assert/strict';
-import type { Client } from '../../../src/index.js';
+import type { Client } from '../../../src/index.ts';
 import {
   type Sim,
   type SimulatedTest,
   type SimulateOptions,
   type SimulationError,
   simulate,
-} from '../../../src/lab/test/index.js';
+} from '../../../src/lab/test/index.ts';
 
 const passing = ['RAFT_TIMEOUT', 'RAFT_NODE_DOWN', 'RAFT_NO_QUORUM'];
 

@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../../../src/index.js';
-import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { soak, test } from '../../support/soak.js';
-import { byHand, countBlindly, failureOf, persist } from './programs.js';
+import type { Client } from '../../../src/index.ts';
+import { type Sim, simulate } from '../../../src/lab/test/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { byHand, countBlindly, failureOf, persist } from './programs.ts';
 
 const hourMs = 3_600_000;
 

@@ -7,10 +7,10 @@ import crypto, { randomBytes, randomFill, randomFillSync, randomInt } from 'node
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { unfaked } from '../../../src/base/time/real-timers.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { soak, test } from '../../support/soak.js';
-import { byHand, failureOf } from './programs.js';
+import { unfaked } from '../../../src/base/time/real-timers.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { byHand, failureOf } from './programs.ts';
 
 test('when a paused client resumes, nextTick callbacks and promises still run between its overdue timers', async (t) => {
   await byHand(async (sim) => {

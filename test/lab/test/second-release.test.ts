@@ -1,6 +1,6 @@
 /** Tests that releasing a lock or closing a lease can be retried after it has failed. */
 import test from 'ava';
-import { simulate } from '../../../src/lab/test/index.js';
+import { simulate } from '../../../src/lab/test/index.ts';
 
 test('lock.release() and lease.close() fail while the client is cut off, and succeed when called again', async (t) => {
   await simulate({ seed: 1, faults: 'none', requestTimeoutMs: 100 }, (sim) =>

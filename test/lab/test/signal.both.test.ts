@@ -7,12 +7,12 @@ import assert from 'node:assert/strict';
 import { getEventListeners, once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { simulations } from '../../../src/base/time/real-timers.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { test } from '../../support/soak.js';
-import { globals } from './ambient/cases.js';
-import { countBlindly, failureOf, twoCount } from './programs.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { simulations } from '../../../src/base/time/real-timers.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { test } from '../../support/soak.ts';
+import { globals } from './ambient/cases.ts';
+import { countBlindly, failureOf, twoCount } from './programs.ts';
 
 const plain = { seed: 1, faults: 'none' } as const;
 const reason = new Error('time is up');

@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf, trials } from '../../support/seeds.js';
-import { sized, soak, test, times } from '../../support/soak.js';
-import { simulateEach } from './many-seeds.js';
-import { byHand, countOnce, failureOf, persist, twoCount } from './programs.js';
+import { type Sim, simulate } from '../../../src/lab/test/index.ts';
+import { seedsOf, trials } from '../../support/seeds.ts';
+import { sized, soak, test, times } from '../../support/soak.ts';
+import { simulateEach } from './many-seeds.ts';
+import { byHand, countOnce, failureOf, persist, twoCount } from './programs.ts';
 
 const stateMachine = new URL('fixtures/sum-machine.js', import.meta.url);
 

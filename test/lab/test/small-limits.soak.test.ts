@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { gate } from '../../features/queue/helpers.js';
-import { seedsOf } from '../../support/seeds.js';
-import { openSmallQueue } from '../../support/small-limits.js';
-import { simulateEach } from './many-seeds.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { gate } from '../../features/queue/helpers.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { openSmallQueue } from '../../support/small-limits.ts';
+import { simulateEach } from './many-seeds.ts';
 
 const count = 12;
 const numbers = Array.from({ length: count }, (_, at) => at);

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../../../src/index.js';
-import type { Sim } from '../../../src/lab/test/index.js';
+import type { Client } from '../../../src/index.ts';
+import type { Sim } from '../../../src/lab/test/index.ts';
 
 const ttlMs = 30_000;
 const free = { ifAbsent: true, ttlMs };

@@ -4,10 +4,10 @@
  * once the worker has lost the job, must fix the bug.
  */
 import test from 'ava';
-import { seedsOf } from '../../support/seeds.js';
-import { simulateEach } from './many-seeds.js';
-import { failureOf } from './programs.js';
-import { stalledWorkers, workersTest } from './stalled-workers.js';
+import { seedsOf } from '../../support/seeds.ts';
+import { simulateEach } from './many-seeds.ts';
+import { failureOf } from './programs.ts';
+import { stalledWorkers, workersTest } from './stalled-workers.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 2, full: 100 });
 

@@ -7,10 +7,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { connect, createCluster, openStore, type Store } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { byHand, failureOf } from './programs.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { connect, createCluster, openStore, type Store } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { byHand, failureOf } from './programs.ts';
 
 type Open = () => Promise<Store>;
 

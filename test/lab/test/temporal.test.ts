@@ -1,11 +1,11 @@
 /** Tests programs that use `Temporal` together with a store, a cache and a queue in `simulate()`. */
 import test from 'ava';
-import { openCache } from '../../../src/features/cache/index.js';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { FaultDurations } from '../../../src/lab/test/faults/fault-durations.js';
-import { compareReplies, replyOf } from '../../../src/lab/test/machines/compare.js';
-import { outline } from '../../protocol/values.js';
-import { byHand } from './programs.js';
+import { openCache } from '../../../src/features/cache/index.ts';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { FaultDurations } from '../../../src/lab/test/faults/fault-durations.ts';
+import { compareReplies, replyOf } from '../../../src/lab/test/machines/compare.ts';
+import { outline } from '../../protocol/values.ts';
+import { byHand } from './programs.ts';
 
 const instant = Temporal.Instant.from('2027-03-01T10:00:00.123456789Z');
 const zoned = instant.toZonedDateTimeISO('Asia/Kathmandu');

@@ -4,9 +4,9 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { connect } from '../../../src/index.js';
-import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
-import { soak, test } from '../../support/soak.js';
+import { connect } from '../../../src/index.ts';
+import { createTestCluster } from '../../../src/lab/test/test-cluster.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const library = new URL('../../../src/index.js', import.meta.url).href;
 const options = { threads: 0, requestTimeoutMs: 60_000 };

@@ -6,8 +6,8 @@ import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { exampleFiles, examplesOf, pages } from '../../docs/markdown.js';
-import { emptyProject, link, type ProjectFiles, root, run } from '../../package/project.js';
+import { exampleFiles, examplesOf, pages } from '../../docs/markdown.ts';
+import { emptyProject, link, type ProjectFiles, root, run } from '../../package/project.ts';
 
 const page = pages.find(({ path }) => path === 'docs/lab/tutorial.md');
 const [program, , ...edits] = examplesOf(page).map(({ text }) => text);

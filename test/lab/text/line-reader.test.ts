@@ -1,8 +1,8 @@
 /** Tests how users' text files are decoded and split into lines, and how JSON files are parsed. */
 import test from 'ava';
-import { parseDocument } from '../../../src/lab/text/json-document.js';
-import { decodeText, LineReader, TextError } from '../../../src/lab/text/line-reader.js';
-import { savings } from './saved.js';
+import { parseDocument } from '../../../src/lab/text/json-document.ts';
+import { decodeText, LineReader, TextError } from '../../../src/lab/text/line-reader.ts';
+import { savings } from './saved.ts';
 
 const text = 'größe\t5 €\n\n“two words” 𝄞 \ufffd\n';
 

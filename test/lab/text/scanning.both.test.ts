@@ -1,9 +1,9 @@
 /** Tests the JSON and EDN parsers with very long input and with duplicate keys. */
-import { parseEdn } from '../../../src/lab/check/formats/edn.js';
-import { readHistory } from '../../../src/lab/check/history.js';
-import { parseJson } from '../../../src/lab/check/json.js';
-import { parseDocument } from '../../../src/lab/text/json-document.js';
-import { soak, test } from '../../support/soak.js';
+import { parseEdn } from '../../../src/lab/check/formats/edn.ts';
+import { readHistory } from '../../../src/lab/check/history.ts';
+import { parseJson } from '../../../src/lab/check/json.ts';
+import { parseDocument } from '../../../src/lab/text/json-document.ts';
+import { soak, test } from '../../support/soak.ts';
 
 soak(
   'a string or a run of whitespace with 12 million characters does not overflow the stack',

@@ -4,11 +4,11 @@
  * `json` or `bytes`) determines how the store encodes values.
  */
 import test from 'ava';
-import { codecs } from '../../../src/api/codec.js';
-import { draftOf } from '../../../src/lab/live/store/drafts.js';
-import { previewOf } from '../../../src/lab/live/store/value-text.js';
-import { parseTagged } from '../../../src/lab/values/tagged-values.js';
-import { codecOfBytes, jsonOfStored, jsonOfValue } from '../../../src/lab/values/value-json.js';
+import { codecs } from '../../../src/api/codec.ts';
+import { draftOf } from '../../../src/lab/live/store/drafts.ts';
+import { previewOf } from '../../../src/lab/live/store/value-text.ts';
+import { parseTagged } from '../../../src/lab/values/tagged-values.ts';
+import { codecOfBytes, jsonOfStored, jsonOfValue } from '../../../src/lab/values/value-json.ts';
 
 for (const [kind, wrap] of Object.entries({
   arrays: (inner) => [inner],

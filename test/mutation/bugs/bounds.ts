@@ -1,5 +1,5 @@
 /** Bugs at internal limits. Only seeds that make a limit very small can trigger them. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 export const bounds: readonly Mutant[] = [
   {

@@ -1,5 +1,5 @@
 /** Bugs in the cache: its size limit, space accounting, tags and loads. */
-import type { Edit, Mutant } from '../mutant.js';
+import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>

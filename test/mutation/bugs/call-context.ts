@@ -2,7 +2,7 @@
  * Bugs in the rules for calls inside a transaction or `withLock`. They concern both engines, and are
  * searched for on the simulated etcd because that runs the generated store programs.
  */
-import type { Edit, Mutant } from '../mutant.js';
+import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>

@@ -1,5 +1,5 @@
 /** Bugs that clients can observe: in reads, leader leases, sessions and responses. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 import {
   answeredLate,
   deposedWithinLease,
@@ -7,8 +7,8 @@ import {
   overwritten,
   replacedInSleep,
   stalledWithinLease,
-} from './pinned.js';
-import { confirmedLate, replacedUnderWaiters, responsesWithoutSpace } from './pinned-logs.js';
+} from './pinned.ts';
+import { confirmedLate, replacedUnderWaiters, responsesWithoutSpace } from './pinned-logs.ts';
 
 export const clients: readonly Mutant[] = [
   {

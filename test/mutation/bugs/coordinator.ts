@@ -1,5 +1,5 @@
 /** Bugs in the coordinator of membership changes, and in the member list that it persists. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 const change = 'cluster/membership/change.js';
 const coordinatorFile = 'cluster/membership/coordinator.js';

@@ -1,5 +1,5 @@
 /** Bugs in opening, bootstrapping and recovering a data directory. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 const folder = 'cluster/directories';
 

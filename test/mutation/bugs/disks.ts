@@ -1,12 +1,12 @@
 /** Bugs in how the write-ahead log and snapshots are persisted to disk. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 import {
   failedBeforePowerLoss,
   powerAfterSnapshot,
   powerAgainAndAgain,
   rotInTheMiddle,
-} from './pinned-disks.js';
-import { replacedBeforeRestartOnDisk, tailBeyondSnapshotOnDisk } from './pinned-logs.js';
+} from './pinned-disks.ts';
+import { replacedBeforeRestartOnDisk, tailBeyondSnapshotOnDisk } from './pinned-logs.ts';
 
 export const disks: readonly Mutant[] = [
   {

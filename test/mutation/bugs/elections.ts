@@ -1,7 +1,7 @@
 /** Bugs in leader election: votes, terms and quorums. */
-import type { Mutant } from '../mutant.js';
-import { calledAgainAndAgain, diesSlowly, toldLate } from './pinned.js';
-import { begunAtOnce, longAgainstNew } from './pinned-logs.js';
+import type { Mutant } from '../mutant.ts';
+import { calledAgainAndAgain, diesSlowly, toldLate } from './pinned.ts';
+import { begunAtOnce, longAgainstNew } from './pinned-logs.ts';
 
 export const elections: readonly Mutant[] = [
   {

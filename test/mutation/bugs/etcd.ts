@@ -1,5 +1,5 @@
 /** Bugs in the etcd-backed store: leases, retries, locks and watches. */
-import type { Edit, Mutant } from '../mutant.js';
+import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>

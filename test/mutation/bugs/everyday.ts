@@ -1,8 +1,8 @@
 /** Bugs that ordinary applications trigger, with long scans, locks, TTLs or a full store. */
-import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
-import type { PlannedProgram, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Mutant } from '../mutant.js';
-import { base } from '../plan.js';
+import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.ts';
+import type { PlannedProgram, Scenario } from '../../../src/lab/sim/scenario.ts';
+import type { Mutant } from '../mutant.ts';
+import { base } from '../plan.ts';
 
 const release = 'balsa, release 8a61e6b';
 

@@ -1,7 +1,7 @@
 /** Bugs in log replication and in advancing the commit index. */
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import type { Mutant } from '../mutant.js';
-import { acknowledgedBefore, steadyOnSlowDisks } from './pinned.js';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import type { Mutant } from '../mutant.ts';
+import { acknowledgedBefore, steadyOnSlowDisks } from './pinned.ts';
 
 export const logs: readonly Mutant[] = [
   {

@@ -1,7 +1,7 @@
 /** Bugs in membership changes, and in how they interact with restarts, snapshots and reads. */
-import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Mutant } from '../mutant.js';
-import { apart, base, campaign, stubborn } from '../plan.js';
+import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.ts';
+import type { Mutant } from '../mutant.ts';
+import { apart, base, campaign, stubborn } from '../plan.ts';
 
 /** Reads from shared memory, before and after a write to n4 completes. */
 const reads = Array.from({ length: 50 }, (_, place): PlannedOperation => {

@@ -1,7 +1,7 @@
 /** Bugs in two ways of saving memory: partial snapshots, and keeping old entries only on disk. */
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Mutant } from '../mutant.js';
-import { apart, base, campaign, crash, small, writes } from '../plan.js';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import type { Mutant } from '../mutant.ts';
+import { apart, base, campaign, crash, small, writes } from '../plan.ts';
 
 const partial: Scenario['options'] = { ...small, partialBytesMin: 100 };
 

@@ -1,5 +1,5 @@
 /** Bugs that leave a cluster correct, but make it slow or wasteful on a bad network. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 const inBalsa = 'balsa 0.6.0';
 const risk = 'a risk of retransmission';

@@ -1,7 +1,7 @@
 /** Bugs in the outcome that a failed call reports, and in the result of `settle()`. */
-import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Mutant } from '../mutant.js';
-import { base } from '../plan.js';
+import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.ts';
+import type { Mutant } from '../mutant.ts';
+import { base } from '../plan.ts';
 
 const release = 'balsa, release 8a61e6b';
 

@@ -1,5 +1,5 @@
 /** Bugs in deciding which process owns a data directory. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 const verdict = 'storage/owner/liveness.js';
 const lock = 'storage/owner/lock.js';

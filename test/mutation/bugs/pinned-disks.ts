@@ -1,7 +1,7 @@
 /** Pinned scenarios with disk errors, corruption, or a power loss at a critical moment. */
-import type { PlannedFault } from '../../../src/lab/faults/fault.js';
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { base, writes } from '../plan.js';
+import type { PlannedFault } from '../../../src/lab/faults/fault.ts';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { base, writes } from '../plan.ts';
 
 /** Disks return occasional errors, and a power loss soon afterwards discards unsynced data. */
 export const failedBeforePowerLoss: Scenario = {

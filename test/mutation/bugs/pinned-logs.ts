@@ -1,6 +1,6 @@
 /** Pinned scenarios in which the nodes' logs diverge or a follower needs a snapshot. */
-import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import { apart, base, campaign, crash, small, stubborn, writes } from '../plan.js';
+import type { Scenario } from '../../../src/lab/sim/scenario.ts';
+import { apart, base, campaign, crash, small, stubborn, writes } from '../plan.ts';
 
 /** Opens both clients' sessions, so that later writes reach n1's log even if it is partitioned. */
 const sessionAtN1 = writes({ at: 800, count: 2, node: 'n1' });

@@ -1,7 +1,7 @@
 /** Pinned scenarios for bugs that need a combination of events that random seeds rarely produce. */
-import type { PlannedFault } from '../../../src/lab/faults/fault.js';
-import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import { base, campaign, crash, stubborn, writes } from '../plan.js';
+import type { PlannedFault } from '../../../src/lab/faults/fault.ts';
+import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.ts';
+import { base, campaign, crash, stubborn, writes } from '../plan.ts';
 
 /** Writes and lease reads on every node, between the times `from` and `to`. */
 function watched(from: number, to: number): PlannedOperation[] {

@@ -1,5 +1,5 @@
 /** Bugs in the job queue: claims, job recovery, `finish`, schedules, groups and limits. */
-import type { Edit, Mutant } from '../mutant.js';
+import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>

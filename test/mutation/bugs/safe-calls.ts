@@ -1,7 +1,7 @@
 /** Bugs in `retry`, `once`, fencing, conditional writes, TTLs, and range reads in transactions. */
-import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Edit, Mutant } from '../mutant.js';
-import { base } from '../plan.js';
+import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.ts';
+import type { Edit, Mutant } from '../mutant.ts';
+import { base } from '../plan.ts';
 
 const release = 'balsa, release 30e91bd';
 const design = "a risk of balsa's design";

@@ -1,5 +1,5 @@
 /** Bugs that make the state machine depend on inputs that are not in the log. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 export const settings: readonly Mutant[] = [
   {

@@ -1,5 +1,5 @@
 /** Bugs in a shared store: the gateway, host failover, and restarting failed nodes. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 
 const healer = 'sharing/peer/healer.js';
 const gateway = 'sharing/gateway/gateway.js';

@@ -1,5 +1,5 @@
 /** Bugs in storing and restoring the log, and in taking, sending and installing snapshots. */
-import type { Mutant } from '../mutant.js';
+import type { Mutant } from '../mutant.ts';
 import {
   committedInOneMoment,
   partLost,
@@ -7,7 +7,7 @@ import {
   replacedBeforeRestart,
   tailBeyondSnapshot,
   twoSnapshots,
-} from './pinned-logs.js';
+} from './pinned-logs.ts';
 
 export const storage: readonly Mutant[] = [
   {

@@ -1,6 +1,6 @@
 /** Bugs in the store's watches, leases, transactions, and reads from shared memory. */
-import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import type { Mutant } from '../mutant.js';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
+import type { Mutant } from '../mutant.ts';
 
 export const store: readonly Mutant[] = [
   {

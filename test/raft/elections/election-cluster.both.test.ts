@@ -6,11 +6,11 @@
  * parentheses are similar tests in other projects. A "pitfall" is a numbered category of bugs in
  * docs/internals/mutation-tests.md.
  */
-import type { Message } from '../../../src/raft/index.js';
-import { soak, test } from '../../support/soak.js';
-import { only, preVote, preVoteAnswer, vote } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { follower } from '../harness/roles.js';
+import type { Message } from '../../../src/raft/index.ts';
+import { soak, test } from '../../support/soak.ts';
+import { only, preVote, preVoteAnswer, vote } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { follower } from '../harness/roles.ts';
 
 const basic = { preVote: false, checkQuorum: false };
 

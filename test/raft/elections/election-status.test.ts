@@ -3,8 +3,8 @@
  * requests.
  */
 import test from 'ava';
-import { heartbeat, requestVote } from '../harness/messages.js';
-import { follower, leader } from '../harness/roles.js';
+import { heartbeat, requestVote } from '../harness/messages.ts';
+import { follower, leader } from '../harness/roles.ts';
 
 const ask = (from, term, lastLogIndex = 1, kind = 'request-vote') => ({
   ...requestVote({ from, term }),

@@ -5,9 +5,9 @@
  * category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { append, appended, heartbeat, only, requestVote, vote } from '../harness/messages.js';
-import { candidate, follower, leader, storedVote } from '../harness/roles.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { append, appended, heartbeat, only, requestVote, vote } from '../harness/messages.ts';
+import { candidate, follower, leader, storedVote } from '../harness/roles.ts';
 
 const votersOf = (size: number): string[] => Array.from({ length: size }, (_, i) => `n${i + 1}`);
 

@@ -12,9 +12,9 @@ import {
   only,
   requestVote,
   timeoutNow,
-} from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { follower, leader, progressOf } from '../harness/roles.js';
+} from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { follower, leader, progressOf } from '../harness/roles.ts';
 
 const basic = { preVote: false, checkQuorum: false };
 

@@ -4,7 +4,7 @@
  * node's state changes and decisions. `docs/transcripts/README.md` explains the notation.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { voteRejectionEvents } from '../../../src/lab/recording/vote-rejections.js';
+import { voteRejectionEvents } from '../../../src/lab/recording/vote-rejections.ts';
 import type {
   Configuration,
   EntryHeader,
@@ -12,10 +12,10 @@ import type {
   Message,
   NodeId,
   Ready,
-} from '../../../src/raft/index.js';
-import { logTable, type Row, rowOf } from './log-table.js';
-import { type NetworkOptions, TestNetwork } from './network.js';
-import type { TestNode } from './node.js';
+} from '../../../src/raft/index.ts';
+import { logTable, type Row, rowOf } from './log-table.ts';
+import { type NetworkOptions, TestNetwork } from './network.ts';
+import type { TestNode } from './node.ts';
 
 export class Conversation {
   readonly net: TestNetwork;

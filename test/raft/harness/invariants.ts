@@ -2,9 +2,9 @@
  * Provides the Raft safety invariants that the test network checks after every message delivery. A
  * violation throws, which fails the test that caused it.
  */
-import type { NodeId, Ready } from '../../../src/raft/index.js';
-import { MembershipInvariants } from './membership-invariants.js';
-import { decode, type TestNode } from './node.js';
+import type { NodeId, Ready } from '../../../src/raft/index.ts';
+import { MembershipInvariants } from './membership-invariants.ts';
+import { decode, type TestNode } from './node.ts';
 
 interface Seen {
   incarnation: number;

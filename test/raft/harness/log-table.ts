@@ -4,7 +4,7 @@
  *     index   1    2    3     commit  term  role
  *     n1      s    1  | 2c*   2*      2*    leader*
  */
-import type { TestNode } from './node.js';
+import type { TestNode } from './node.ts';
 
 export interface Row {
   readonly id: string;

@@ -1,8 +1,8 @@
 /** Provides helpers for writing membership changes in tests, and for generating random ones. */
-import type { Prng } from '../../../src/base/prng.js';
-import type { Configuration, MemberChange, Message, NodeId } from '../../../src/raft/index.js';
-import { type NetworkOptions, TestNetwork } from './network.js';
-import type { TestNode } from './node.js';
+import type { Prng } from '../../../src/base/prng.ts';
+import type { Configuration, MemberChange, Message, NodeId } from '../../../src/raft/index.ts';
+import { type NetworkOptions, TestNetwork } from './network.ts';
+import type { TestNode } from './node.ts';
 
 export const addLearner = (id: NodeId): MemberChange => ({ kind: 'add-learner', id });
 export const promote = (id: NodeId): MemberChange => ({ kind: 'promote', id });

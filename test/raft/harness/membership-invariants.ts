@@ -3,8 +3,8 @@
  * its log and state machine, independently of what the Raft core saved with a snapshot.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Configuration, NodeId, RaftMembership, Ready } from '../../../src/raft/index.js';
-import type { TestNode } from './node.js';
+import type { Configuration, NodeId, RaftMembership, Ready } from '../../../src/raft/index.ts';
+import type { TestNode } from './node.ts';
 
 export class MembershipInvariants {
   readonly #nodes: ReadonlyMap<NodeId, TestNode>;

@@ -1,6 +1,6 @@
 /** Provides builders for Raft messages. By default, a message goes from n2 to n1. */
-import type { Message, MessageKind, MessageOf } from '../../../src/raft/index.js';
-import { encode, entryAt } from './node.js';
+import type { Message, MessageKind, MessageOf } from '../../../src/raft/index.ts';
+import { encode, entryAt } from './node.ts';
 
 type Draft<K extends MessageKind> = Partial<Omit<MessageOf<K>, 'kind'>> & { readonly term: number };
 

@@ -2,10 +2,10 @@
  * Provides `TestNetwork`, a deterministic network of Raft nodes. It has one message queue,
  * generates faults from one seed, and checks the invariants after every step.
  */
-import { Prng } from '../../../src/base/prng.js';
-import type { Message, NodeId, Ready } from '../../../src/raft/index.js';
-import { Invariants } from './invariants.js';
-import { type NodeOptions, TestNode } from './node.js';
+import { Prng } from '../../../src/base/prng.ts';
+import type { Message, NodeId, Ready } from '../../../src/raft/index.ts';
+import { Invariants } from './invariants.ts';
+import { type NodeOptions, TestNode } from './node.ts';
 
 export interface NetworkOptions extends NodeOptions {
   readonly size?: number;

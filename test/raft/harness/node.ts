@@ -18,7 +18,7 @@ import {
   type RaftOptions,
   type Ready,
   type SnapshotPart,
-} from '../../../src/raft/index.js';
+} from '../../../src/raft/index.ts';
 
 export type Settings = Partial<
   Omit<RaftOptions, 'id' | 'configuration' | 'hardState' | 'log' | 'applied' | 'incarnation'>

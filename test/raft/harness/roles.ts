@@ -2,9 +2,9 @@
  * Provides functions that create a Raft node in a given role. As in the Raft paper, PreVote and
  * CheckQuorum are off unless the options enable them.
  */
-import type { NodeId, ProgressStatus } from '../../../src/raft/index.js';
-import { vote } from './messages.js';
-import { type NodeOptions, TestNode } from './node.js';
+import type { NodeId, ProgressStatus } from '../../../src/raft/index.ts';
+import { vote } from './messages.ts';
+import { type NodeOptions, TestNode } from './node.ts';
 
 const plain = { preVote: false, checkQuorum: false };
 

@@ -6,8 +6,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'ava';
-import { Conversation } from './conversation.js';
-import type { NetworkOptions } from './network.js';
+import { Conversation } from './conversation.ts';
+import type { NetworkOptions } from './network.ts';
 
 const folder = new URL('../../../../docs/transcripts/', import.meta.url);
 const { UPDATE_SCENARIOS } = process.env;

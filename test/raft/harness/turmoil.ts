@@ -3,9 +3,9 @@
  * generated from one seed.
  */
 
-import { drawChange } from './members.js';
-import { type FaultRates, type NetworkOptions, TestNetwork } from './network.js';
-import type { TestNode } from './node.js';
+import { drawChange } from './members.ts';
+import { type FaultRates, type NetworkOptions, TestNetwork } from './network.ts';
+import type { TestNode } from './node.ts';
 
 export interface TurmoilOptions extends NetworkOptions {
   readonly seed: number;

@@ -6,9 +6,9 @@
  * dissertation on Raft.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { type Configuration, changeConfiguration, leaveJoint } from '../../../src/raft/index.js';
-import { addLearner, addVoter, demote, promote, remove } from '../harness/members.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { type Configuration, changeConfiguration, leaveJoint } from '../../../src/raft/index.ts';
+import { addLearner, addVoter, demote, promote, remove } from '../harness/members.ts';
 
 const start: Configuration = { voters: ['n1', 'n2'], learners: ['n3'] };
 

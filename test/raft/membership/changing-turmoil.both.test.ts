@@ -3,17 +3,17 @@
  * every message delivery, `harness/` checks Raft's safety invariants, such as at most one leader
  * per term, and that nodes with equal logs agree on the membership.
  */
-import { Prng } from '../../../src/base/prng.js';
-import { seedsOf } from '../../support/seeds.js';
-import { sized } from '../../support/soak.js';
-import { addVoter, promote } from '../harness/members.js';
-import type { TestNetwork } from '../harness/network.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { seedsOf } from '../../support/seeds.ts';
+import { sized } from '../../support/soak.ts';
+import { addVoter, promote } from '../harness/members.ts';
+import type { TestNetwork } from '../harness/network.ts';
 import {
   endFaults,
   requireConvergence,
   runTurmoil,
   type TurmoilOptions,
-} from '../harness/turmoil.js';
+} from '../harness/turmoil.ts';
 
 function historyOf(seed: number): TurmoilOptions {
   const prng = new Prng(seed);

@@ -5,7 +5,7 @@
  * a numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';
+import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.ts';
 
 test('a node without a configuration stays a follower, even when it is told to campaign', (t) => {
   const { net } = led({ joiners: ['n4'] });

@@ -5,11 +5,11 @@
  * have stored the log. "Dissertation" is Diego Ongaro's dissertation on Raft.
  */
 import test from 'ava';
-import type { Message } from '../../../src/raft/index.js';
-import { addVoter, carries, change, demote, led, remove } from '../harness/members.js';
-import { appended } from '../harness/messages.js';
-import type { TestNetwork } from '../harness/network.js';
-import { progressOf } from '../harness/roles.js';
+import type { Message } from '../../../src/raft/index.ts';
+import { addVoter, carries, change, demote, led, remove } from '../harness/members.ts';
+import { appended } from '../harness/messages.ts';
+import type { TestNetwork } from '../harness/network.ts';
+import { progressOf } from '../harness/roles.ts';
 
 const isAcknowledgement = (message: Message, from: string, index: number): boolean =>
   message.kind === 'append-entries-response' &&

@@ -7,9 +7,9 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';
-import { TestNetwork } from '../harness/network.js';
-import type { TestNode } from '../harness/node.js';
+import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.ts';
+import { TestNetwork } from '../harness/network.ts';
+import type { TestNode } from '../harness/node.ts';
 
 const configurationsOf = ({ log }: TestNode): unknown[] =>
   log.flatMap((entry) => entry.configuration ?? []);

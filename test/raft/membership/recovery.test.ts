@@ -6,9 +6,9 @@
  * docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { Raft, type RaftOptions } from '../../../src/raft/index.js';
-import { addLearner, addVoter, change, demote, led, promote, remove } from '../harness/members.js';
-import { defaults, encode, type TestNode } from '../harness/node.js';
+import { Raft, type RaftOptions } from '../../../src/raft/index.ts';
+import { addLearner, addVoter, change, demote, led, promote, remove } from '../harness/members.ts';
+import { defaults, encode, type TestNode } from '../harness/node.ts';
 
 const options = { ...defaults, id: 'n1', drawElectionTicks: (min: number) => min };
 const first = { index: 0, configuration: { voters: ['n1', 'n2', 'n3', 'n4', 'n5'], learners: [] } };

@@ -8,11 +8,11 @@ import { appendFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { call, type Request } from '../../../examples/raft-over-tcp/client.js';
-import { type NodeProcess, threeNodes } from '../../../examples/raft-over-tcp/processes.js';
-import { checkHistory, type HistoryEvent, operationsOf } from '../../../src/lab/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
+import { call, type Request } from '../../../examples/raft-over-tcp/client.ts';
+import { type NodeProcess, threeNodes } from '../../../examples/raft-over-tcp/processes.ts';
+import { checkHistory, type HistoryEvent, operationsOf } from '../../../src/lab/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
 
 const eventTypes = { ok: 'ok', rejected: 'fail', unknown: 'info' } as const;
 

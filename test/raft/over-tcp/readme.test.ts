@@ -6,9 +6,9 @@ import { execFile } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { threeNodes } from '../../../examples/raft-over-tcp/processes.js';
-import { directoryOf } from '../../support/directory.js';
-import { needing } from '../../support/slow.js';
+import { threeNodes } from '../../../examples/raft-over-tcp/processes.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { needing } from '../../support/slow.ts';
 
 const readme = new URL('../../../../examples/raft-over-tcp/README.md', import.meta.url);
 const timeoutMs = 60_000;

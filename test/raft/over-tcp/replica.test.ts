@@ -5,10 +5,10 @@
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { LogFile } from '../../../examples/raft-over-tcp/log-file.js';
-import { Replica } from '../../../examples/raft-over-tcp/replica.js';
-import type { Entry, Message } from '../../../src/raft/index.js';
-import { directoryOf } from '../../support/directory.js';
+import { LogFile } from '../../../examples/raft-over-tcp/log-file.ts';
+import { Replica } from '../../../examples/raft-over-tcp/replica.ts';
+import type { Entry, Message } from '../../../src/raft/index.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 const append = {
   kind: 'append-entries',

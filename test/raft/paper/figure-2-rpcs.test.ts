@@ -4,8 +4,8 @@
  * implementation.
  */
 import test from 'ava';
-import { append, appended, only, requestVote } from '../harness/messages.js';
-import { candidate, follower, leader, progressOf, storedVote } from '../harness/roles.js';
+import { append, appended, only, requestVote } from '../harness/messages.ts';
+import { candidate, follower, leader, progressOf, storedVote } from '../harness/roles.ts';
 
 test('currentTerm is 0 on first boot (Figure 2, State)', (t) => {
   t.is(follower().raft.currentTerm, 0);

@@ -1,6 +1,6 @@
 /** Tests the box "Rules for Servers" in Figure 2 of the Raft paper, with one test per rule. */
 import test from 'ava';
-import type { Message } from '../../../src/raft/index.js';
+import type { Message } from '../../../src/raft/index.ts';
 import {
   append,
   appended,
@@ -10,8 +10,8 @@ import {
   preVoteAnswer,
   requestVote,
   vote,
-} from '../harness/messages.js';
-import { candidate, follower, leader, storedVote } from '../harness/roles.js';
+} from '../harness/messages.ts';
+import { candidate, follower, leader, storedVote } from '../harness/roles.ts';
 
 test('all servers: committed entries are applied in order (Figure 2, §5.3)', (t) => {
   const node = follower();

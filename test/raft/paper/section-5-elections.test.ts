@@ -3,9 +3,9 @@
  * Raft paper, with one test per rule.
  */
 import test from 'ava';
-import { append, only, requestVote, vote } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { candidate, follower, leader, storedVote } from '../harness/roles.js';
+import { append, only, requestVote, vote } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { candidate, follower, leader, storedVote } from '../harness/roles.ts';
 
 const basic = { preVote: false, checkQuorum: false };
 

@@ -4,9 +4,9 @@
  * of a membership change, and a learner is a member that does not vote.
  */
 import test from 'ava';
-import { append, appended, only, requestVote } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { follower, leader, progressOf } from '../harness/roles.js';
+import { append, appended, only, requestVote } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { follower, leader, progressOf } from '../harness/roles.ts';
 
 const basic = { preVote: false, checkQuorum: false };
 

@@ -6,10 +6,10 @@
  * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { append, appended, heartbeat, only, readIndexAnswer } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { TestNode } from '../harness/node.js';
-import { follower, leader, progressOf } from '../harness/roles.js';
+import { append, appended, heartbeat, only, readIndexAnswer } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { TestNode } from '../harness/node.ts';
+import { follower, leader, progressOf } from '../harness/roles.ts';
 
 const basic = { preVote: false, checkQuorum: false };
 const votersOf = (size: number): string[] => Array.from({ length: size }, (_, i) => `n${i + 1}`);

@@ -6,11 +6,11 @@
  * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import type { MessageOf } from '../../../src/raft/index.js';
-import { append, appended, heartbeat, heartbeatAnswer, only } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import type { TestNode } from '../harness/node.js';
-import { follower, leader, progressOf } from '../harness/roles.js';
+import type { MessageOf } from '../../../src/raft/index.ts';
+import { append, appended, heartbeat, heartbeatAnswer, only } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import type { TestNode } from '../harness/node.ts';
+import { follower, leader, progressOf } from '../harness/roles.ts';
 
 const basic = { preVote: false, checkQuorum: false };
 

@@ -6,9 +6,9 @@
  * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { append, appended, only, requestVote, vote } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { candidate, follower, leader, storedVote } from '../harness/roles.js';
+import { append, appended, only, requestVote, vote } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { candidate, follower, leader, storedVote } from '../harness/roles.ts';
 
 test('a disk write that completes after the leader was deposed commits nothing (etcd …SelfAckAfterTermChange)', (t) => {
   const node = leader({ voters: ['n1', 'n2', 'n3'] });

@@ -8,10 +8,10 @@
  * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { appended, heartbeatAnswer, only } from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { encode, type TestNode } from '../harness/node.js';
-import { follower, leader, progressOf } from '../harness/roles.js';
+import { appended, heartbeatAnswer, only } from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { encode, type TestNode } from '../harness/node.ts';
+import { follower, leader, progressOf } from '../harness/roles.ts';
 
 const two = { voters: ['n1', 'n2'] };
 const text = (bytes: number): string => 'x'.repeat(bytes);

@@ -18,8 +18,8 @@ import {
   takeNewEntries,
   termAt,
   truncateFrom,
-} from '../../../src/raft/log.js';
-import { entryAt } from '../harness/node.js';
+} from '../../../src/raft/log.ts';
+import { entryAt } from '../harness/node.ts';
 
 const emptyLog = { snapshotIndex: 0, snapshotTerm: 0, entries: [] };
 const logOf = (terms: readonly number[]): Log =>

@@ -3,9 +3,9 @@
  * often on a link that has lost entries, and less often on one that is merely slow.
  */
 import test from 'ava';
-import { appended, heartbeatAnswer, only } from '../harness/messages.js';
-import type { TestNode } from '../harness/node.js';
-import { leader } from '../harness/roles.js';
+import { appended, heartbeatAnswer, only } from '../harness/messages.ts';
+import type { TestNode } from '../harness/node.ts';
+import { leader } from '../harness/roles.ts';
 
 /** A leader whose only follower has acknowledged everything. */
 function streaming(): TestNode {

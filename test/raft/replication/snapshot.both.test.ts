@@ -7,8 +7,8 @@
  * docs/internals/mutation-tests.md.
  */
 import * as fc from 'fast-check';
-import { InvariantError } from '../../../src/raft/index.js';
-import { sized, test, times } from '../../support/soak.js';
+import { InvariantError } from '../../../src/raft/index.ts';
+import { sized, test, times } from '../../support/soak.ts';
 import {
   append,
   appended,
@@ -16,11 +16,11 @@ import {
   installAnswer,
   installSnapshot,
   only,
-} from '../harness/messages.js';
-import { TestNetwork } from '../harness/network.js';
-import { encode, type TestNode } from '../harness/node.js';
-import { follower, leader, progressOf } from '../harness/roles.js';
-import { requireConvergence, runTurmoil } from '../harness/turmoil.js';
+} from '../harness/messages.ts';
+import { TestNetwork } from '../harness/network.ts';
+import { encode, type TestNode } from '../harness/node.ts';
+import { follower, leader, progressOf } from '../harness/roles.ts';
+import { requireConvergence, runTurmoil } from '../harness/turmoil.ts';
 
 const two = { voters: ['n1', 'n2'] };
 const compacted = { ...two, base: { index: 5, term: 1 }, terms: [1] };

@@ -3,8 +3,8 @@
  * on any release.
  */
 import { promisify } from 'node:util';
-import { outside } from '../../../src/api/call-context.js';
-import { until } from '../../support/until.js';
+import { outside } from '../../../src/api/call-context.ts';
+import { until } from '../../support/until.ts';
 
 const ttlMs = 3_600_000;
 const text = (length: number): string => 'x'.repeat(length);

@@ -3,10 +3,10 @@
  * default this one, and raises the figures in sizes.json. It never lowers one. It needs etcd.
  */
 import { writeFileSync } from 'node:fs';
-import { EtcdMembers } from '../../../benchmarks/harness/etcd/etcd-members.js';
-import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.js';
-import { calls } from './calls.js';
-import { columns, fits, ownCheckout, readSizes, sizesFile } from './sizes.js';
+import { EtcdMembers } from '../../../benchmarks/harness/etcd/etcd-members.ts';
+import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.ts';
+import { calls } from './calls.ts';
+import { columns, fits, ownCheckout, readSizes, sizesFile } from './sizes.ts';
 
 /** The search stops at these sizes, because some calls have no limit. */
 const ceiling = { count: 5_000, bytes: 2 ** 24 };

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { calls } from './calls.js';
+import { calls } from './calls.ts';
 
 export const ownCheckout: string = fileURLToPath(new URL('../../../../', import.meta.url));
 export const sizesFile: string = join(ownCheckout, 'test/releases/largest/sizes.json');

@@ -3,8 +3,8 @@
  * package. Only changes that docs/compatibility.md allows justify an entry. Empty the three lists
  * after each release.
  */
-import { callContextEdits } from './call-context-edits.js';
-import { wholeStoreEdits } from './whole-store-edits.js';
+import { callContextEdits } from './call-context-edits.ts';
+import { wholeStoreEdits } from './whole-store-edits.ts';
 
 /** The replacements in each compiled file. A file is named below test/, without its extension. */
 type Edits = Record<string, Record<string, string>>;

@@ -5,9 +5,9 @@
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { entryFiles } from '../../../build/reference/types/library.js';
-import { filesIn, link, manifest, root } from '../../package/project.js';
-import * as standIns from './fixtures/stand-ins.js';
+import { entryFiles } from '../../../build/reference/types/library.ts';
+import { filesIn, link, manifest, root } from '../../package/project.ts';
+import * as standIns from './fixtures/stand-ins.ts';
 
 /** Internal test utilities that never access a store's internals. They keep their old versions. */
 const tools = [

@@ -8,11 +8,11 @@
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildRelease } from '../checkout.js';
-import { exceptions } from './exceptions.js';
-import { redirectTests } from './redirect.js';
-import { upgradeTests } from './upgrade.js';
-import { ignoreWordingIn } from './wording.js';
+import { buildRelease } from '../checkout.ts';
+import { exceptions } from './exceptions.ts';
+import { redirectTests } from './redirect.ts';
+import { upgradeTests } from './upgrade.ts';
+import { ignoreWordingIn } from './wording.ts';
 
 const [commit, ...folders] = process.argv.slice(2);
 const older = buildRelease(commit);

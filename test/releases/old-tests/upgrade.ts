@@ -1,7 +1,7 @@
 /** Edits the compiled tests of a release, as a user would edit an application. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { upgradeSteps } from './exceptions.js';
+import { upgradeSteps } from './exceptions.ts';
 
 /** Applies the changelog's upgrade steps to the built checkout `older`. */
 export function upgradeTests(older: string): void {

@@ -2,7 +2,7 @@
  * The upgrade step for the old tests that look at the records of queues, caches and adapters through
  * a range over all keys: they name the reserved prefixes instead.
  */
-import { allRanges } from '../../support/whole-store.js';
+import { allRanges } from '../../support/whole-store.ts';
 
 const ranges = JSON.stringify(allRanges);
 const each = (call: string): string => `Promise.all(${ranges}.map((range) => ${call}))`;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { ignoreWording } from './fixtures/ignore-wording.js';
+import { ignoreWording } from './fixtures/ignore-wording.ts';
 
 const today = 'RAFT_TIMEOUT: The write timed out on n2 after 1,000 ms.';
 

@@ -8,9 +8,9 @@
  */
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { filesIn, root } from '../../package/project.js';
-import { searchedTexts } from './exceptions.js';
-import { replaceTexts } from './upgrade.js';
+import { filesIn, root } from '../../package/project.ts';
+import { searchedTexts } from './exceptions.ts';
+import { replaceTexts } from './upgrade.ts';
 
 /** Changes the built checkout `older`, while it still has its own package. */
 export function ignoreWordingIn(older: string): void {

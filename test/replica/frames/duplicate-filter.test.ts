@@ -4,8 +4,8 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
-import { DuplicateFilter } from '../../../src/replica/duplicate-filter.js';
+import type { Frame } from '../../../src/actor/mailbox/mailbox.ts';
+import { DuplicateFilter } from '../../../src/replica/duplicate-filter.ts';
 
 function request(id: number, { source = 7, incarnation = 1 } = {}): Frame {
   return {

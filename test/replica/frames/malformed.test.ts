@@ -3,11 +3,11 @@
  * machine. A request is one frame (message) that should contain exactly one batch of commands.
  */
 import test from 'ava';
-import { batchField, batchHeaderBytes } from '../../../src/protocol/command.js';
-import { clientFrame } from '../../../src/protocol/frames.js';
-import { outcome } from '../../../src/protocol/outcome.js';
-import { payloadOf, set } from '../../protocol/batches.js';
-import { type Answer, Fleet, type FleetNode } from '../fleet.js';
+import { batchField, batchHeaderBytes } from '../../../src/protocol/command.ts';
+import { clientFrame } from '../../../src/protocol/frames.ts';
+import { outcome } from '../../../src/protocol/outcome.ts';
+import { payloadOf, set } from '../../protocol/batches.ts';
+import { type Answer, Fleet, type FleetNode } from '../fleet.ts';
 
 function bytesOf(...batches: Parameters<typeof payloadOf>[0]): Buffer {
   const { bytes, end } = payloadOf(batches);

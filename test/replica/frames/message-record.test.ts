@@ -4,15 +4,15 @@
  * (see docs/chistributed.md), in which a forwarded write is a `redirectSet`.
  */
 import test from 'ava';
-import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
-import { BatchWriter } from '../../../src/protocol/batch-writer.js';
-import { op } from '../../../src/protocol/command.js';
-import { clientFrame, rejectionCode } from '../../../src/protocol/frames.js';
-import { EncodedValue } from '../../../src/protocol/value.js';
-import type { Message } from '../../../src/raft/index.js';
-import { type MessageRecord, recordOf } from '../../../src/replica/records/message-record.js';
-import { frameOfRecord } from '../../../src/replica/records/record-frame.js';
-import { decodeMessage, messageCode } from '../../../src/replica/wire.js';
+import type { Frame } from '../../../src/actor/mailbox/mailbox.ts';
+import { BatchWriter } from '../../../src/protocol/batch-writer.ts';
+import { op } from '../../../src/protocol/command.ts';
+import { clientFrame, rejectionCode } from '../../../src/protocol/frames.ts';
+import { EncodedValue } from '../../../src/protocol/value.ts';
+import type { Message } from '../../../src/raft/index.ts';
+import { type MessageRecord, recordOf } from '../../../src/replica/records/message-record.ts';
+import { frameOfRecord } from '../../../src/replica/records/record-frame.ts';
+import { decodeMessage, messageCode } from '../../../src/replica/wire.ts';
 
 function frame(kind: number, body: Uint8Array, correlationId = 0): Frame {
   const bytes = Buffer.concat([Buffer.alloc(8), body]);

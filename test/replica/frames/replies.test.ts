@@ -4,9 +4,9 @@
  * client's requests. A seed in a title identifies the simulator run that found the bug.
  */
 import test from 'ava';
-import { clientFrame, rejectionCode } from '../../../src/protocol/frames.js';
-import type { Channel } from '../../../src/replica/channel.js';
-import { Replies } from '../../../src/replica/replies.js';
+import { clientFrame, rejectionCode } from '../../../src/protocol/frames.ts';
+import type { Channel } from '../../../src/replica/channel.ts';
+import { Replies } from '../../../src/replica/replies.ts';
 
 /** A channel that is full until `isOpen` is set. */
 class Narrow implements Channel {

@@ -1,11 +1,11 @@
 /** Tests the binary wire format of the Raft messages that nodes exchange. */
 import test from 'ava';
-import { allocateLink } from '../../../src/actor/mailbox/link.js';
-import { LinkWriter } from '../../../src/actor/mailbox/link-writer.js';
-import { Mailbox } from '../../../src/actor/mailbox/mailbox.js';
-import { allocateSpace, Space } from '../../../src/actor/space.js';
-import type { Entry, Message } from '../../../src/raft/index.js';
-import { decodeMessage, encodeMessage, frameName, messageCode } from '../../../src/replica/wire.js';
+import { allocateLink } from '../../../src/actor/mailbox/link.ts';
+import { LinkWriter } from '../../../src/actor/mailbox/link-writer.ts';
+import { Mailbox } from '../../../src/actor/mailbox/mailbox.ts';
+import { allocateSpace, Space } from '../../../src/actor/space.ts';
+import type { Entry, Message } from '../../../src/raft/index.ts';
+import { decodeMessage, encodeMessage, frameName, messageCode } from '../../../src/replica/wire.ts';
 
 const head = { from: 'n1', to: 'n2', term: 2 ** 41 + 1 };
 const index = 2 ** 40;

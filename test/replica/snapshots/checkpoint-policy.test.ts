@@ -13,7 +13,7 @@ import {
   isWorthSavingAtClose,
   ticksUntilLogSave,
   ticksUntilMachineSave,
-} from '../../../src/replica/snapshots/checkpoint-policy.js';
+} from '../../../src/replica/snapshots/checkpoint-policy.ts';
 
 const mib = 2 ** 20;
 const disk = {

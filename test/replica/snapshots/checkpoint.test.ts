@@ -6,18 +6,18 @@
  * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import type { Raft } from '../../../src/raft/index.js';
-import { nodeBounds } from '../../../src/replica/bounds.js';
-import type { ReplicaLimits, ReplicaParts } from '../../../src/replica/replica-options.js';
-import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
-import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.js';
-import { LogSpace } from '../../../src/replica/snapshots/log-space.js';
-import { Pace } from '../../../src/replica/snapshots/pace.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { createMemory, openMemoryStorage } from '../../../src/storage/index.js';
-import { apply, set } from '../../protocol/batches.js';
-import { snapshotOf } from '../../protocol/snapshots.js';
-import { makeEntry } from '../../storage/model.js';
+import type { Raft } from '../../../src/raft/index.ts';
+import { nodeBounds } from '../../../src/replica/bounds.ts';
+import type { ReplicaLimits, ReplicaParts } from '../../../src/replica/replica-options.ts';
+import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.ts';
+import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.ts';
+import { LogSpace } from '../../../src/replica/snapshots/log-space.ts';
+import { Pace } from '../../../src/replica/snapshots/pace.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { createMemory, openMemoryStorage } from '../../../src/storage/index.ts';
+import { apply, set } from '../../protocol/batches.ts';
+import { snapshotOf } from '../../protocol/snapshots.ts';
+import { makeEntry } from '../../storage/model.ts';
 
 /** A stub of the Raft core that never allows the log to be trimmed. */
 const raft = {

@@ -1,8 +1,8 @@
 /** Tests that a node whose memory is full rejects new data, but stays usable. */
 import test from 'ava';
-import { op } from '../../../src/protocol/command.js';
-import { outcome } from '../../../src/protocol/outcome.js';
-import { type Answer, Fleet } from '../fleet.js';
+import { op } from '../../../src/protocol/command.ts';
+import { outcome } from '../../../src/protocol/outcome.ts';
+import { type Answer, Fleet } from '../fleet.ts';
 
 test('a node whose memory is full rejects writes with memory-full, and accepts them again after deletes', (t) => {
   const fleet = new Fleet({ memoryBytes: 2 ** 23 });

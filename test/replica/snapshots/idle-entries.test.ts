@@ -4,9 +4,9 @@
  * run in the simulator, on simulated disks and with its invariants checked.
  */
 import test from 'ava';
-import type { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
-import { World } from '../../../src/lab/sim/world.js';
-import { base } from '../../mutation/plan.js';
+import type { FileDisk } from '../../../src/lab/sim/disk/file-disk.ts';
+import { World } from '../../../src/lab/sim/world.ts';
+import { base } from '../../mutation/plan.ts';
 
 const options = {
   ...base.options,

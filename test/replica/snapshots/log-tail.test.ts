@@ -2,10 +2,10 @@
  * Tests `tailOf()`, which lists the last entries of a node's log with a short description of each.
  */
 import test from 'ava';
-import { tailOf } from '../../../src/replica/log-tail.js';
-import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.js';
-import { saveSnapshot } from '../../../src/storage/storage.js';
-import { type Batch, type Command, del, payloadOf, register, set } from '../../protocol/batches.js';
+import { tailOf } from '../../../src/replica/log-tail.ts';
+import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.ts';
+import { saveSnapshot } from '../../../src/storage/storage.ts';
+import { type Batch, type Command, del, payloadOf, register, set } from '../../protocol/batches.ts';
 
 /** Creates a log in term 3 with one entry for each list of batches. */
 function storageWith(entries: readonly (readonly Batch[])[]): Storage {

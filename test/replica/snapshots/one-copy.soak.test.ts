@@ -3,7 +3,7 @@
  * full snapshot, whether it sends or loads a snapshot.
  */
 import test from 'ava';
-import { Fleet, type FleetNode } from '../fleet.js';
+import { Fleet, type FleetNode } from '../fleet.ts';
 
 const entryBytesMax = 2 ** 16;
 const keys = 200;

@@ -5,8 +5,8 @@
  * the store's memory instead of copying them. It cannot be sent to a follower.
  */
 import test from 'ava';
-import { costOf, Pace } from '../../../src/replica/snapshots/pace.js';
-import { Fleet } from '../fleet.js';
+import { costOf, Pace } from '../../../src/replica/snapshots/pace.ts';
+import { Fleet } from '../fleet.ts';
 
 const kib = 2 ** 10;
 

@@ -4,8 +4,8 @@
  * the next snapshot. `checkpointBytes` is the log size at which a node normally saves a snapshot.
  */
 import test from 'ava';
-import { openMemoryStorage } from '../../../src/storage/index.js';
-import { Fleet, type FleetNode, type FleetOptions } from '../fleet.js';
+import { openMemoryStorage } from '../../../src/storage/index.ts';
+import { Fleet, type FleetNode, type FleetOptions } from '../fleet.ts';
 
 const entryBytesMax = 4096;
 const value = 'v'.repeat(1_000);

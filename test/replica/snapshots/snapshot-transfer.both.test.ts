@@ -3,8 +3,8 @@
  * snapshots, and when the leader changes during a transfer. A "pitfall" is a numbered category of
  * bugs in docs/internals/mutation-tests.md.
  */
-import { soak, test } from '../../support/soak.js';
-import { Fleet } from '../fleet.js';
+import { soak, test } from '../../support/soak.ts';
+import { Fleet } from '../fleet.ts';
 
 const entryBytesMax = 4096;
 /** Limits under which the log must be trimmed after about eight entries. */

@@ -9,24 +9,24 @@ import { readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { packError, RaftError } from '../../../src/base/errors.js';
-import { Prng } from '../../../src/base/prng.js';
-import { openAsOperator } from '../../../src/cluster/shared/operator.js';
-import { BatchWriter } from '../../../src/protocol/batch-writer.js';
-import { op } from '../../../src/protocol/command.js';
-import { clientFrame, readHeaderBytes } from '../../../src/protocol/frames.js';
-import { FrameReader, FrameWriter } from '../../../src/sharing/socket/frames.js';
+import { packError, RaftError } from '../../../src/base/errors.ts';
+import { Prng } from '../../../src/base/prng.ts';
+import { openAsOperator } from '../../../src/cluster/shared/operator.ts';
+import { BatchWriter } from '../../../src/protocol/batch-writer.ts';
+import { op } from '../../../src/protocol/command.ts';
+import { clientFrame, readHeaderBytes } from '../../../src/protocol/frames.ts';
+import { FrameReader, FrameWriter } from '../../../src/sharing/socket/frames.ts';
 import {
   addNotice,
   type GatewayNotice,
   noticeKind,
   protocolVersion,
   readNotice,
-} from '../../../src/sharing/socket/notices.js';
-import { newOwner, SocketFolder } from '../../../src/sharing/socket/socket-folder.js';
-import { sized, soak, test, times } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { type Machine, machineOf } from '../peer/puppet.js';
+} from '../../../src/sharing/socket/notices.ts';
+import { newOwner, SocketFolder } from '../../../src/sharing/socket/socket-folder.ts';
+import { sized, soak, test, times } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { type Machine, machineOf } from '../peer/puppet.ts';
 
 interface Raw {
   readonly socket: Socket;

@@ -4,8 +4,8 @@
  * time by reporting that it is still pending.
  */
 import test from 'ava';
-import { clientFrame } from '../../../src/protocol/frames.js';
-import { Relay } from '../../../src/sharing/gateway/relay.js';
+import { clientFrame } from '../../../src/protocol/frames.ts';
+import { Relay } from '../../../src/sharing/gateway/relay.ts';
 
 test('a write whose time was extended does not keep a later, unanswered request from expiring', (t) => {
   let nowMs = 0;

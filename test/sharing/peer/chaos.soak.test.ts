@@ -5,11 +5,11 @@
  * results, which together form the history that is checked.
  */
 import type { ExecutionContext } from 'ava';
-import type { Operation } from '../../../src/lab/check/operation.js';
-import { soak } from '../../support/soak.js';
-import { type FaultName, faults } from './chaos/faults.js';
-import type { Freeze } from './chaos/processes.js';
-import { type Plan, type Run, runChaos } from './chaos/run.js';
+import type { Operation } from '../../../src/lab/check/operation.ts';
+import { soak } from '../../support/soak.ts';
+import { type FaultName, faults } from './chaos/faults.ts';
+import type { Freeze } from './chaos/processes.ts';
+import { type Plan, type Run, runChaos } from './chaos/run.ts';
 
 const seed = Number(process.env['BALSA_SEED'] ?? 1);
 const smallLog = { entryBytesMax: 16_384, checkpointBytes: 16_384 };

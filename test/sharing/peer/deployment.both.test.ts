@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { chownSync, lstatSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { copyAtRest } from '../../../src/storage/directory/directory-copy.js';
-import { lineWith, start } from '../../cli/balsa.js';
-import { soak, test } from '../../support/soak.js';
-import { machineOf } from './puppet.js';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { copyAtRest } from '../../../src/storage/directory/directory-copy.ts';
+import { lineWith, start } from '../../cli/balsa.ts';
+import { soak, test } from '../../support/soak.ts';
+import { machineOf } from './puppet.ts';
 
 let modules = 0;
 

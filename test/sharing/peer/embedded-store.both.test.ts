@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { type EmbeddedStore, type OpenOptions, openStore } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
-import { directoryOf } from '../../support/directory.js';
-import { soak, test } from '../../support/soak.js';
-import { machineOf } from './puppet.js';
+import { type EmbeddedStore, type OpenOptions, openStore } from '../../../src/index.ts';
+import { simulate } from '../../../src/lab/test/index.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { soak, test } from '../../support/soak.ts';
+import { machineOf } from './puppet.ts';
 
 const small = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const machines = { tally: new URL('./fixtures/tally-machine.js', import.meta.url) };

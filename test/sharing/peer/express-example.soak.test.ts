@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { openQueue } from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
-import { addPackages, emptyProject, link, run, unpacked } from '../../package/project.js';
-import { directoryOf } from '../../support/directory.js';
-import { until } from '../../support/until.js';
+import { openQueue } from '../../../src/features/queue/index.ts';
+import { openStore } from '../../../src/index.ts';
+import { addPackages, emptyProject, link, run, unpacked } from '../../package/project.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { until } from '../../support/until.ts';
 
 const example = 'node_modules/balsa/examples/express';
 const workerCount = 3;

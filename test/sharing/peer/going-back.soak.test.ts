@@ -5,10 +5,10 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../support/directory.js';
-import { machineOf } from './puppet.js';
+import { createCluster } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { machineOf } from './puppet.ts';
 
 /**
  * Freezes a client process whose watch has seen 20 more writes than the copy and the backup

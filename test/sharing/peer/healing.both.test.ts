@@ -7,14 +7,14 @@ import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { openAsOperator } from '../../../src/cluster/shared/operator.js';
-import { openStore } from '../../../src/open-store.js';
-import { patient, statusOf } from '../../cli/running/running.js';
-import { directoryOf } from '../../support/directory.js';
-import { trials } from '../../support/seeds.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { machineOf } from './puppet.js';
+import { openAsOperator } from '../../../src/cluster/shared/operator.ts';
+import { openStore } from '../../../src/open-store.ts';
+import { patient, statusOf } from '../../cli/running/running.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { trials } from '../../support/seeds.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { machineOf } from './puppet.ts';
 
 test.serial(
   'a client process gets status, metrics and events, and can replace a node',

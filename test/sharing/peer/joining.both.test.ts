@@ -7,13 +7,13 @@ import { cpSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { platformOf } from '../../../src/base/runtime/platform.js';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { openStore } from '../../../src/open-store.js';
-import { codeOf } from '../../api/suite/stage.js';
-import { pretend } from '../../support/pretence.js';
-import { soak, test } from '../../support/soak.js';
-import { machineOf } from './puppet.js';
+import { platformOf } from '../../../src/base/runtime/platform.ts';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { openStore } from '../../../src/open-store.ts';
+import { codeOf } from '../../api/suite/stage.ts';
+import { pretend } from '../../support/pretence.ts';
+import { soak, test } from '../../support/soak.ts';
+import { machineOf } from './puppet.ts';
 
 test.serial(
   "a second openStore() joins as a client, and is rejected if its options conflict with the host's",

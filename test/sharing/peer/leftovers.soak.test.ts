@@ -9,12 +9,12 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster } from '../../../src/index.js';
-import { markedName } from '../../../src/storage/directory/process-mark.js';
-import { lockDirectory } from '../../../src/storage/owner/lock.js';
-import { balsa } from '../../cli/balsa.js';
-import { ann, bob, commonFolder, hasUsers, programOf } from '../../cli/users.js';
-import { until } from '../../support/until.js';
+import { createCluster } from '../../../src/index.ts';
+import { markedName } from '../../../src/storage/directory/process-mark.ts';
+import { lockDirectory } from '../../../src/storage/owner/lock.ts';
+import { balsa } from '../../cli/balsa.ts';
+import { ann, bob, commonFolder, hasUsers, programOf } from '../../cli/users.ts';
+import { until } from '../../support/until.ts';
 
 const withUsers = hasUsers ? test.serial : test.serial.skip;
 

@@ -5,15 +5,15 @@
 import { existsSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import type { MemberList } from '../../../src/cli/commands/member/list.js';
-import { startParts } from '../../../src/cluster/opening.js';
-import { resolveOptions } from '../../../src/cluster/options.js';
-import type { SharedStore } from '../../../src/open-store.js';
-import { inShort, until as upTo } from '../../api/suite/stage.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { soak, times } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { machineOf } from './puppet.js';
+import type { MemberList } from '../../../src/cli/commands/member/list.ts';
+import { startParts } from '../../../src/cluster/opening.ts';
+import { resolveOptions } from '../../../src/cluster/options.ts';
+import type { SharedStore } from '../../../src/open-store.ts';
+import { inShort, until as upTo } from '../../api/suite/stage.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { soak, times } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { machineOf } from './puppet.ts';
 
 const hourMs = 3_600_000;
 

@@ -3,10 +3,10 @@
  * host process. test/lab/sim/sharing.both.test.ts also checks how long that takes, in virtual time.
  */
 import test from 'ava';
-import { hangMs } from '../../support/hang.js';
-import { OpenLoop, workloads } from '../../support/open-loop.js';
-import { until } from '../../support/until.js';
-import { machineOf } from './puppet.js';
+import { hangMs } from '../../support/hang.ts';
+import { OpenLoop, workloads } from '../../support/open-loop.ts';
+import { until } from '../../support/until.ts';
+import { machineOf } from './puppet.ts';
 
 /** One rate is below the client's longest retry delay, and the other above it. */
 for (const gapMs of [20, 150]) {

@@ -6,10 +6,10 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { openAsOperator } from '../../../src/cluster/shared/operator.js';
-import { openStore } from '../../../src/open-store.js';
-import { directoryOf } from '../../support/directory.js';
+import { createCluster } from '../../../src/cluster/create-cluster.ts';
+import { openAsOperator } from '../../../src/cluster/shared/operator.ts';
+import { openStore } from '../../../src/open-store.ts';
+import { directoryOf } from '../../support/directory.ts';
 
 test('an operator hosts a closed directory, hands it over to an application, and keeps its lock and watch', async (t) => {
   const dataDir = directoryOf(t);

@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { unpackError } from '../../../src/base/errors.js';
-import { type OpenOptions, openStore, type SharedStore } from '../../../src/open-store.js';
+import { unpackError } from '../../../src/base/errors.ts';
+import { type OpenOptions, openStore, type SharedStore } from '../../../src/open-store.ts';
 
 export interface Puppet {
   readonly child: ChildProcess;

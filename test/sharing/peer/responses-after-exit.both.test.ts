@@ -5,11 +5,11 @@
  * the host.
  */
 import { readFileSync, rmSync } from 'node:fs';
-import { createCluster } from '../../../src/index.js';
-import { balsaHere } from '../../cli/in-process.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { machineOf } from './puppet.js';
+import { createCluster } from '../../../src/index.ts';
+import { balsaHere } from '../../cli/in-process.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { machineOf } from './puppet.ts';
 
 /**
  * Leaves a stored response, which is too small for the client to acknowledge before its next write.

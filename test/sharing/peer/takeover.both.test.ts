@@ -7,13 +7,13 @@
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { Assembly } from '../../../src/cluster/assembly.js';
-import { resolveOptions } from '../../../src/cluster/options.js';
-import { all, inShort, until as upTo } from '../../api/suite/stage.js';
-import { soak, test } from '../../support/soak.js';
-import { until } from '../../support/until.js';
-import { machineOf, type Puppet } from './puppet.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { Assembly } from '../../../src/cluster/assembly.ts';
+import { resolveOptions } from '../../../src/cluster/options.ts';
+import { all, inShort, until as upTo } from '../../api/suite/stage.ts';
+import { soak, test } from '../../support/soak.ts';
+import { until } from '../../support/until.ts';
+import { machineOf, type Puppet } from './puppet.ts';
 
 const hourMs = 3_600_000;
 

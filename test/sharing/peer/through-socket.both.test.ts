@@ -5,11 +5,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock } from '../../../src/base/time/clock.js';
-import { openStore } from '../../../src/open-store.js';
-import { testStore } from '../../api/suite.js';
-import { slow } from '../../support/slow.js';
-import { soak, test } from '../../support/soak.js';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { openStore } from '../../../src/open-store.ts';
+import { testStore } from '../../api/suite.ts';
+import { slow } from '../../support/slow.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const supports = { visibleRevisions: true, namedWrites: true, operationsMax: 1_024, ttlMsMin: 50 };
 

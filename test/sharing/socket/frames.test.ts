@@ -6,16 +6,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../../src/base/errors.js';
-import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.js';
+import { isRaftError } from '../../../src/base/errors.ts';
+import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.ts';
 import {
   checkAgreement,
   formatOfHost,
   protocolFor,
   protocolVersion,
   readNotice,
-} from '../../../src/sharing/socket/notices.js';
-import { currentRules } from '../../../src/state-machine/settings.js';
+} from '../../../src/sharing/socket/notices.ts';
+import { currentRules } from '../../../src/state-machine/settings.ts';
 
 const runs = { seed: 25, numRuns: 500 };
 const anyFrame = fc.record({

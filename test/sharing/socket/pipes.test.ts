@@ -8,8 +8,8 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { directoryOf } from '../../support/directory.js';
-import { hangMs } from '../../support/hang.js';
+import { directoryOf } from '../../support/directory.ts';
+import { hangMs } from '../../support/hang.ts';
 
 /**
  * Copies the package, patched so that every thread believes that it runs on Windows. On Linux, a

@@ -3,7 +3,7 @@
  * failovers (takeovers) that are derived from it.
  */
 import test from 'ava';
-import { mergeHosts, takeoversOf } from '../../../src/sharing/socket/presence.js';
+import { mergeHosts, takeoversOf } from '../../../src/sharing/socket/presence.ts';
 
 const run = (pid: number) => ({ pid, name: 'shop', since: 1_000 * pid });
 const host = (pid: number, facts = {}) => ({ ...run(pid), ...facts });

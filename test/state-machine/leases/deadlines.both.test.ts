@@ -6,11 +6,11 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import * as fc from 'fast-check';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, applyEach, type Command, clock, del, set } from '../../protocol/batches.js';
-import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { trials } from '../../support/seeds.js';
-import { sized, soak, test } from '../../support/soak.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, applyEach, type Command, clock, del, set } from '../../protocol/batches.ts';
+import { restore, snapshotOf } from '../../protocol/snapshots.ts';
+import { trials } from '../../support/seeds.ts';
+import { sized, soak, test } from '../../support/soak.ts';
 
 const setFor = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 

@@ -6,9 +6,9 @@
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { Prng } from '../../../src/base/prng.js';
-import { LeaseTable } from '../../../src/state-machine/leases/lease-table.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { LeaseTable } from '../../../src/state-machine/leases/lease-table.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
 import {
   type Answer,
   apply,
@@ -17,10 +17,10 @@ import {
   type Command,
   get,
   set,
-} from '../../protocol/batches.js';
-import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { changesAfter } from '../../replica/watcher.js';
-import { soak, test } from '../../support/soak.js';
+} from '../../protocol/batches.ts';
+import { restore, snapshotOf } from '../../protocol/snapshots.ts';
+import { changesAfter } from '../../replica/watcher.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 const lease = (ttlMs: number, owner = ''): Command => {

@@ -4,13 +4,13 @@
  * new holder of a lock.
  */
 import * as fc from 'fast-check';
-import { localLeaseState } from '../../../src/protocol/lease-update.js';
-import { EncodedValue } from '../../../src/protocol/value.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, type Command, clock, set } from '../../protocol/batches.js';
-import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { trials } from '../../support/seeds.js';
-import { sized, test } from '../../support/soak.js';
+import { localLeaseState } from '../../../src/protocol/lease-update.ts';
+import { EncodedValue } from '../../../src/protocol/value.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, type Command, clock, set } from '../../protocol/batches.ts';
+import { restore, snapshotOf } from '../../protocol/snapshots.ts';
+import { trials } from '../../support/seeds.ts';
+import { sized, test } from '../../support/soak.ts';
 
 const ttlMs = 100;
 

@@ -6,7 +6,7 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { StoreTime } from '../../../src/state-machine/store-time.js';
+import { StoreTime } from '../../../src/state-machine/store-time.ts';
 
 const dayMs = 86_400_000;
 const epochMs = 20_000 * dayMs;

@@ -3,9 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, ask, del, get, set } from '../../protocol/batches.js';
-import { restore, snapshotOf } from '../../protocol/snapshots.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, ask, del, get, set } from '../../protocol/batches.ts';
+import { restore, snapshotOf } from '../../protocol/snapshots.ts';
 
 test('bytes that look like a signaling NaN are copied exactly, both into the store and into a snapshot', (t) => {
   const machine = new StateMachine();

@@ -3,17 +3,17 @@
  * of one size can be reused for another size. A partial snapshot refers to the keys in the store's
  * memory instead of copying them.
  */
-import { Prng } from '../../../src/base/prng.js';
-import { viewOf } from '../../../src/protocol/bytes.js';
-import { bytesOf } from '../../../src/protocol/snapshot-format.js';
-import { decodeValue } from '../../../src/protocol/value.js';
-import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.js';
-import { StoreReader } from '../../../src/state-machine/reader.js';
-import { wholeSnapshotOf } from '../../../src/state-machine/snapshot/partial-snapshot.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, clock, del, set } from '../../protocol/batches.js';
-import { snapshotOf } from '../../protocol/snapshots.js';
-import { soak, test } from '../../support/soak.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { viewOf } from '../../../src/protocol/bytes.ts';
+import { bytesOf } from '../../../src/protocol/snapshot-format.ts';
+import { decodeValue } from '../../../src/protocol/value.ts';
+import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.ts';
+import { StoreReader } from '../../../src/state-machine/reader.ts';
+import { wholeSnapshotOf } from '../../../src/state-machine/snapshot/partial-snapshot.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, clock, del, set } from '../../protocol/batches.ts';
+import { snapshotOf } from '../../protocol/snapshots.ts';
+import { soak, test } from '../../support/soak.ts';
 
 const pageBytes = 2 ** 16;
 const keys = Array.from({ length: 2_000 }, (_, at) => `key${at}`);

@@ -3,8 +3,8 @@
  * keeps a revision unconditionally, while a hold keeps it only up to `historyBytesMax`.
  */
 import test from 'ava';
-import { History } from '../../../src/state-machine/keys/history.js';
-import { TextRecords } from '../text-records.js';
+import { History } from '../../../src/state-machine/keys/history.ts';
+import { TextRecords } from '../text-records.ts';
 
 const mebi = 2 ** 20;
 

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { byBytes } from '../model.js';
-import { TextRecords } from '../text-records.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { byBytes } from '../model.ts';
+import { TextRecords } from '../text-records.ts';
 
 /**
  * Prefixes that end at every offset within a word, and one that is too long for a block to skip.

@@ -1,11 +1,11 @@
 /** Tests that long range reads are split into pages, so that no single read blocks a node. */
-import { codecs } from '../../../src/api/codec.js';
-import { entriesOf } from '../../../src/client/batches/responses.js';
-import { commandFlag } from '../../../src/protocol/command.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, ask, set } from '../../protocol/batches.js';
-import { soak, test } from '../../support/soak.js';
-import { readSpan } from '../spans.js';
+import { codecs } from '../../../src/api/codec.ts';
+import { entriesOf } from '../../../src/client/batches/responses.ts';
+import { commandFlag } from '../../../src/protocol/command.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, ask, set } from '../../protocol/batches.ts';
+import { soak, test } from '../../support/soak.ts';
+import { readSpan } from '../spans.ts';
 
 const everything = { key: '', end: undefined };
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -12,28 +12,28 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import type { SlotConfiguration } from '../../../src/base/memory/member-table.js';
-import { viewOf } from '../../../src/protocol/bytes.js';
-import { decodeValue } from '../../../src/protocol/value.js';
-import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.js';
+import type { SlotConfiguration } from '../../../src/base/memory/member-table.ts';
+import { viewOf } from '../../../src/protocol/bytes.ts';
+import { decodeValue } from '../../../src/protocol/value.ts';
+import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.ts';
 import {
   publishConfiguration,
   publishPromise,
   publishTerm,
-} from '../../../src/state-machine/memory/published.js';
+} from '../../../src/state-machine/memory/published.ts';
 import {
   isAbsent,
   isOutdated,
   isUnreadable,
   StoreReader,
-} from '../../../src/state-machine/reader.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, type Command, del, payloadOf, set } from '../../protocol/batches.js';
-import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { trials } from '../../support/seeds.js';
-import { soak } from '../../support/soak.js';
-import { type ReadsData, stableKeys, valueFor } from '../fixtures/reads.js';
-import { TextRecords } from '../text-records.js';
+} from '../../../src/state-machine/reader.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, type Command, del, payloadOf, set } from '../../protocol/batches.ts';
+import { restore, snapshotOf } from '../../protocol/snapshots.ts';
+import { trials } from '../../support/seeds.ts';
+import { soak } from '../../support/soak.ts';
+import { type ReadsData, stableKeys, valueFor } from '../fixtures/reads.ts';
+import { TextRecords } from '../text-records.ts';
 
 interface Node {
   readonly memory: SharedArrayBuffer;

@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { withErrorInReport } from '../../support/property-report.js';
-import { trials } from '../../support/seeds.js';
-import { sized, soak } from '../../support/soak.js';
-import { byBytes } from '../model.js';
-import { TextRecords } from '../text-records.js';
+import { withErrorInReport } from '../../support/property-report.ts';
+import { trials } from '../../support/seeds.ts';
+import { sized, soak } from '../../support/soak.ts';
+import { byBytes } from '../model.ts';
+import { TextRecords } from '../text-records.ts';
 
 const keys = fc.oneof(
   fc.constantFrom('', 'a', 'b', 'ab', 'ba', 'abcd', 'abce', 'é', '日本語', 'x'.repeat(65_535)),

@@ -3,9 +3,9 @@
  * space, and can be reused after they are freed.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { Pages, reserveStoreMemory, unitBytes } from '../../../src/state-machine/memory/memory.js';
-import { Slab } from '../../../src/state-machine/memory/slab.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { Pages, reserveStoreMemory, unitBytes } from '../../../src/state-machine/memory/memory.ts';
+import { Slab } from '../../../src/state-machine/memory/slab.ts';
 
 function create(): { pages: Pages; slab: Slab } {
   const pages = new Pages(reserveStoreMemory(2 ** 28));

@@ -7,12 +7,12 @@
  */
 import test from 'ava';
 import * as fc from 'fast-check';
-import { bytesOf } from '../../../src/protocol/snapshot-format.js';
-import type { StoreOptions } from '../../../src/replica/boot.js';
-import { EvictedNames } from '../../../src/state-machine/sessions/evicted-names.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { apply, type Command } from '../../protocol/batches.js';
-import { restore, snapshotOf } from '../../protocol/snapshots.js';
+import { bytesOf } from '../../../src/protocol/snapshot-format.ts';
+import type { StoreOptions } from '../../../src/replica/boot.ts';
+import { EvictedNames } from '../../../src/state-machine/sessions/evicted-names.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { apply, type Command } from '../../protocol/batches.ts';
+import { restore, snapshotOf } from '../../protocol/snapshots.ts';
 
 const pay: Command = { kind: 'increment', key: 'paid', value: 1 };
 

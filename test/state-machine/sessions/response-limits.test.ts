@@ -8,15 +8,15 @@
  * tests, a client that does not call `own()` behaves like one from release 0.5.0.
  */
 import test from 'ava';
-import { copyOf } from '../../../src/protocol/bytes.js';
-import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
-import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
-import { ResponseReader, ResponseWriter } from '../../../src/protocol/response.js';
-import { EncodedValue } from '../../../src/protocol/value.js';
-import { Session } from '../../../src/state-machine/sessions/session.js';
-import { currentRules } from '../../../src/state-machine/settings.js';
-import { StateMachine } from '../../../src/state-machine/state-machine.js';
-import { clock, payloadOf, set } from '../../protocol/batches.js';
+import { copyOf } from '../../../src/protocol/bytes.ts';
+import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.ts';
+import { outcome, outcomeName } from '../../../src/protocol/outcome.ts';
+import { ResponseReader, ResponseWriter } from '../../../src/protocol/response.ts';
+import { EncodedValue } from '../../../src/protocol/value.ts';
+import { Session } from '../../../src/state-machine/sessions/session.ts';
+import { currentRules } from '../../../src/state-machine/settings.ts';
+import { StateMachine } from '../../../src/state-machine/state-machine.ts';
+import { clock, payloadOf, set } from '../../protocol/batches.ts';
 
 const mebi = 2 ** 20;
 /** Commands that fail and return the stored value, which is just under 0.5 MiB. */

@@ -10,10 +10,10 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { isRaftError } from '../../../src/base/errors.js';
-import { Session } from '../../../src/state-machine/sessions/session.js';
-import { SessionTable } from '../../../src/state-machine/sessions/session-table.js';
-import type { StoreLimits } from '../../../src/state-machine/settings.js';
+import { isRaftError } from '../../../src/base/errors.ts';
+import { Session } from '../../../src/state-machine/sessions/session.ts';
+import { SessionTable } from '../../../src/state-machine/sessions/session-table.ts';
+import type { StoreLimits } from '../../../src/state-machine/settings.ts';
 
 const windowMax = 8;
 const answer = Uint8Array.of(1);

@@ -9,10 +9,10 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { nodeSystem } from '../../../src/base/system/node-system.js';
-import { lockDirectory } from '../../../src/storage/owner/lock.js';
-import { directoryOf } from '../../support/directory.js';
-import { needing } from '../../support/slow.js';
+import { nodeSystem } from '../../../src/base/system/node-system.ts';
+import { lockDirectory } from '../../../src/storage/owner/lock.ts';
+import { directoryOf } from '../../support/directory.ts';
+import { needing } from '../../support/slow.ts';
 
 const fixture = fileURLToPath(new URL('../fixtures/hold-directory.js', import.meta.url));
 const locked = { code: 'RAFT_STORAGE_LOCKED' };

@@ -4,8 +4,8 @@
  * holds the lock.
  */
 import test from 'ava';
-import { runSeeds } from '../../lab/sim/ownership/simulation.js';
-import { seedsOf } from '../../support/seeds.js';
+import { runSeeds } from '../../lab/sim/ownership/simulation.ts';
+import { seedsOf } from '../../support/seeds.ts';
 
 test('a directory never has two owners, and a dead owner never blocks it permanently @slow', async (t) => {
   t.timeout(600_000);

@@ -5,11 +5,11 @@
  * a cleanup job may delete that socket.
  */
 import test from 'ava';
-import { Prng } from '../../../src/base/prng.js';
-import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { lockDirectory } from '../../../src/storage/owner/lock.js';
-import { SimulatedKernel } from '../../lab/sim/system/kernel.js';
-import type { ProcessOptions } from '../../lab/sim/system/process.js';
+import { Prng } from '../../../src/base/prng.ts';
+import { VirtualTime } from '../../../src/lab/sim/virtual-time.ts';
+import { lockDirectory } from '../../../src/storage/owner/lock.ts';
+import { SimulatedKernel } from '../../lab/sim/system/kernel.ts';
+import type { ProcessOptions } from '../../lab/sim/system/process.ts';
 
 type Who = Partial<ProcessOptions>;
 type Outcome = 'taken' | 'in use' | 'unproven';

@@ -3,11 +3,11 @@
  * its size, size limit, hit ratio and evictions, and a button to clear it. The panel is hidden if
  * the store has no caches.
  */
-import type { CacheRow, Reads } from '../../../src/lab/recording/store-view.js';
-import { element } from '../elements.js';
-import { bytesText, countText, escapeInvisible } from './figures.js';
-import { Panel, type StoreContext } from './panel.js';
-import { type Cell, Table } from './table.js';
+import type { CacheRow, Reads } from '../../../src/lab/recording/store-view.ts';
+import { element } from '../elements.ts';
+import { bytesText, countText, escapeInvisible } from './figures.ts';
+import { Panel, type StoreContext } from './panel.ts';
+import { type Cell, Table } from './table.ts';
 
 export function cachePanel({ sendQuery, change, isShown }: StoreContext): Panel<'caches'> {
   const clearOf = ({ name }: CacheRow): Cell => {

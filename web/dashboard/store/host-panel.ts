@@ -9,12 +9,12 @@ import type {
   ProcessRow,
   SpaceRow,
   TakeoverRow,
-} from '../../../src/lab/recording/store-view.js';
-import { clockText, durationText } from '../../../src/lab/recording/times.js';
-import { counted } from '../../shared/words.js';
-import { element, setText } from '../elements.js';
-import { bytesText, countText, escapeInvisible } from './figures.js';
-import { type Cell, Table } from './table.js';
+} from '../../../src/lab/recording/store-view.ts';
+import { clockText, durationText } from '../../../src/lab/recording/times.ts';
+import { counted } from '../../shared/words.ts';
+import { element, setText } from '../elements.ts';
+import { bytesText, countText, escapeInvisible } from './figures.ts';
+import { type Cell, Table } from './table.ts';
 
 const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' } as const;
 

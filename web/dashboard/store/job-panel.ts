@@ -3,12 +3,12 @@
  * selected queue in one state, such as "failed", and lists them with buttons to retry, cancel or
  * remove each.
  */
-import type { JobRow, JobState } from '../../../src/lab/recording/store-view.js';
-import { clockText } from '../../../src/lab/recording/times.js';
-import { element, setText } from '../elements.js';
-import { escapeInvisible } from './figures.js';
-import { Panel, type StoreContext } from './panel.js';
-import { type Action, type Cell, Table } from './table.js';
+import type { JobRow, JobState } from '../../../src/lab/recording/store-view.ts';
+import { clockText } from '../../../src/lab/recording/times.ts';
+import { element, setText } from '../elements.ts';
+import { escapeInvisible } from './figures.ts';
+import { Panel, type StoreContext } from './panel.ts';
+import { type Action, type Cell, Table } from './table.ts';
 
 interface Choice {
   readonly queue: string;

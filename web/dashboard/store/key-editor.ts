@@ -5,11 +5,11 @@
  * that it loaded, so that the server can detect a conflict. After any error, the dialog stays open
  * and keeps the user's text.
  */
-import type { Draft, EditedKey } from '../../../src/lab/recording/store-view.js';
-import { durationText } from '../../../src/lab/recording/times.js';
-import { element, setText } from '../elements.js';
-import { escapeInvisible } from './figures.js';
-import type { StoreContext } from './panel.js';
+import type { Draft, EditedKey } from '../../../src/lab/recording/store-view.ts';
+import { durationText } from '../../../src/lab/recording/times.ts';
+import { element, setText } from '../elements.ts';
+import { escapeInvisible } from './figures.ts';
+import type { StoreContext } from './panel.ts';
 
 export class KeyEditor {
   readonly #context: StoreContext;

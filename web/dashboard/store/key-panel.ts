@@ -3,14 +3,14 @@
  * down the space used by sub-prefix, and another lists the keys with their values and buttons to
  * edit and delete them. The user navigates by clicking a prefix, typing one or going up a level.
  */
-import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.js';
-import { durationText } from '../../../src/lab/recording/times.js';
-import { counted } from '../../shared/words.js';
-import { element } from '../elements.js';
-import { bytesText, countText, escapeInvisible } from './figures.js';
-import { KeyEditor } from './key-editor.js';
-import { Panel, prefixOfFilter, type StoreContext } from './panel.js';
-import { type Cell, Table } from './table.js';
+import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.ts';
+import { durationText } from '../../../src/lab/recording/times.ts';
+import { counted } from '../../shared/words.ts';
+import { element } from '../elements.ts';
+import { bytesText, countText, escapeInvisible } from './figures.ts';
+import { KeyEditor } from './key-editor.ts';
+import { Panel, prefixOfFilter, type StoreContext } from './panel.ts';
+import { type Cell, Table } from './table.ts';
 
 export class KeyPanel {
   readonly panels: readonly [Panel<'prefixes'>, Panel<'keys'>];

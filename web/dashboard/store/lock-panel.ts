@@ -2,12 +2,12 @@
  * The locks panel in the web dashboard's store view. It polls the server and lists the held locks,
  * optionally filtered by prefix, with their holders, their waiters and a button to break each lock.
  */
-import type { LockRow, StoreResponses } from '../../../src/lab/recording/store-view.js';
-import { counted } from '../../shared/words.js';
-import { element } from '../elements.js';
-import { countText, escapeInvisible } from './figures.js';
-import { Panel, prefixOfFilter, type StoreContext } from './panel.js';
-import { type Cell, Table } from './table.js';
+import type { LockRow, StoreResponses } from '../../../src/lab/recording/store-view.ts';
+import { counted } from '../../shared/words.ts';
+import { element } from '../elements.ts';
+import { countText, escapeInvisible } from './figures.ts';
+import { Panel, prefixOfFilter, type StoreContext } from './panel.ts';
+import { type Cell, Table } from './table.ts';
 
 export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'locks'> {
   const input = element<HTMLInputElement>('lock-prefix');

@@ -6,14 +6,14 @@
  * and provides Previous and Next buttons. It polls once per second, backs off if the server is
  * slow, and sends nothing while the browser tab is hidden.
  */
-import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
+import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.ts';
 import type {
   Part,
   Reply,
   StoreQueries,
   StoreResponses,
-} from '../../../src/lab/recording/store-view.js';
-import { element, make, makeButton, setText } from '../elements.js';
+} from '../../../src/lab/recording/store-view.ts';
+import { element, make, makeButton, setText } from '../elements.ts';
 
 /** Sends the query for one part of the store view to the server. */
 export type SendQuery = <Name extends Part>(

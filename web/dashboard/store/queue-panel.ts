@@ -3,14 +3,14 @@
  * with its job counts, throughput, workers and limits, and buttons to pause it or retry its failed
  * jobs. It also owns the schedules panel and the jobs panel, which opens when a count is clicked.
  */
-import type { JobState, QueueRow } from '../../../src/lab/recording/store-view.js';
-import { clockText, durationText, exactDurationText } from '../../../src/lab/recording/times.js';
-import { counted } from '../../shared/words.js';
-import { countText, escapeInvisible } from './figures.js';
-import { JobPanel, stateHeads } from './job-panel.js';
-import { Panel, type Refreshable, type StoreContext } from './panel.js';
-import { SchedulePanel } from './schedule-panel.js';
-import { type Action, type Cell, type Column, Table } from './table.js';
+import type { JobState, QueueRow } from '../../../src/lab/recording/store-view.ts';
+import { clockText, durationText, exactDurationText } from '../../../src/lab/recording/times.ts';
+import { counted } from '../../shared/words.ts';
+import { countText, escapeInvisible } from './figures.ts';
+import { JobPanel, stateHeads } from './job-panel.ts';
+import { Panel, type Refreshable, type StoreContext } from './panel.ts';
+import { SchedulePanel } from './schedule-panel.ts';
+import { type Action, type Cell, type Column, Table } from './table.ts';
 
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 /**

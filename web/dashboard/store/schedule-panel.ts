@@ -3,12 +3,12 @@
  * queues currently displayed, with their last and next due times, and warns if one is overdue. The
  * panel is hidden if those queues have no schedules.
  */
-import type { ScheduleRow } from '../../../src/lab/recording/store-view.js';
-import { clockText, durationText } from '../../../src/lab/recording/times.js';
-import { element } from '../elements.js';
-import { escapeInvisible } from './figures.js';
-import { Panel, type StoreContext } from './panel.js';
-import { type Cell, Table } from './table.js';
+import type { ScheduleRow } from '../../../src/lab/recording/store-view.ts';
+import { clockText, durationText } from '../../../src/lab/recording/times.ts';
+import { element } from '../elements.ts';
+import { escapeInvisible } from './figures.ts';
+import { Panel, type StoreContext } from './panel.ts';
+import { type Cell, Table } from './table.ts';
 
 /**
  * A worker normally adds a scheduled job within this long of its due time. Later counts as overdue.

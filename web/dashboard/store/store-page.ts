@@ -11,18 +11,18 @@
  * the result and refreshes all panels. If the button supplies a question, the user must confirm it
  * first.
  */
-import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
-import type { LoadEvent } from '../../../src/lab/recording/recording.js';
-import type { Overview } from '../../../src/lab/recording/store-view.js';
-import { durationText } from '../../../src/lab/recording/times.js';
-import { counted } from '../../shared/words.js';
-import { element, setText } from '../elements.js';
-import { cachePanel } from './cache-panel.js';
-import { HostPanel } from './host-panel.js';
-import { KeyPanel } from './key-panel.js';
-import { lockPanel } from './lock-panel.js';
-import { Panel, type Refreshable, type SendQuery, type StoreContext } from './panel.js';
-import { QueuePanel } from './queue-panel.js';
+import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.ts';
+import type { LoadEvent } from '../../../src/lab/recording/recording.ts';
+import type { Overview } from '../../../src/lab/recording/store-view.ts';
+import { durationText } from '../../../src/lab/recording/times.ts';
+import { counted } from '../../shared/words.ts';
+import { element, setText } from '../elements.ts';
+import { cachePanel } from './cache-panel.ts';
+import { HostPanel } from './host-panel.ts';
+import { KeyPanel } from './key-panel.ts';
+import { lockPanel } from './lock-panel.ts';
+import { Panel, type Refreshable, type SendQuery, type StoreContext } from './panel.ts';
+import { QueuePanel } from './queue-panel.ts';
 
 export interface StoreParts {
   readonly sendQuery: SendQuery;

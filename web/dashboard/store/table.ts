@@ -3,7 +3,7 @@
  * and `show` updates the rows in place, matched by id, so that the focus and any text selection
  * survive the frequent refreshes.
  */
-import { element, make, setText } from '../elements.js';
+import { element, make, setText } from '../elements.ts';
 
 export interface Action {
   readonly text: string;

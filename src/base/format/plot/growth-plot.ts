@@ -9,9 +9,9 @@
  *
  * All panels span the same ratio on the y axis, so their slopes can be compared.
  */
-import { type Markup, markup } from '../markup.js';
-import { framed, margin, type Plot, plotWidth, round, shape, text } from './plot.js';
-import { separateLabels } from './plot-labels.js';
+import { type Markup, markup } from '../markup.ts';
+import { framed, margin, type Plot, plotWidth, round, shape, text } from './plot.ts';
+import { separateLabels } from './plot-labels.ts';
 
 interface Point {
   readonly label: string;

@@ -7,12 +7,12 @@
  *      1 ms ●───●───●──────        a point can have an error bar from `min` to `max`
  *           0   5   10
  */
-import { type Markup, markup } from '../markup.js';
-import { framed, letterWidth, margin, round, rowHeight, shape, text, tickText } from './plot.js';
-import { digitWidth } from './plot-labels.js';
-import { stylesCount } from './plot-style.js';
-import { type Scale, type ScaleKind, scaleBetween, scaleOf } from './scale.js';
-import { wrappedLines } from './wrapped-lines.js';
+import { type Markup, markup } from '../markup.ts';
+import { framed, letterWidth, margin, round, rowHeight, shape, text, tickText } from './plot.ts';
+import { digitWidth } from './plot-labels.ts';
+import { stylesCount } from './plot-style.ts';
+import { type Scale, type ScaleKind, scaleBetween, scaleOf } from './scale.ts';
+import { wrappedLines } from './wrapped-lines.ts';
 
 export interface LinePoint {
   readonly x: number;

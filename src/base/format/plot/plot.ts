@@ -14,11 +14,11 @@
  * marks, and all values appear in a description for screen readers. balsa has its own plotting code
  * because plotting libraries either need a DOM or are many times larger.
  */
-import { Markup, markup } from '../markup.js';
-import { digitWidth, separateLabels } from './plot-labels.js';
-import { plotStyle } from './plot-style.js';
-import { type Scale, type ScaleKind, scaleOf } from './scale.js';
-import { wrappedLines } from './wrapped-lines.js';
+import { Markup, markup } from '../markup.ts';
+import { digitWidth, separateLabels } from './plot-labels.ts';
+import { plotStyle } from './plot-style.ts';
+import { type Scale, type ScaleKind, scaleOf } from './scale.ts';
+import { wrappedLines } from './wrapped-lines.ts';
 
 /** One data point: the median, minimum and maximum of a measurement. */
 export interface PlotMark {

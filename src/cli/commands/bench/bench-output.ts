@@ -4,16 +4,16 @@
  * measurement can be reproduced.
  */
 import { Help } from 'commander';
-import type { Result } from '../../../../benchmarks/harness/benchmark.js';
-import type { DiskFigures } from '../../../../benchmarks/harness/disk.js';
-import { type Durability, warmupOf } from '../../../../benchmarks/harness/settings.js';
-import { count, counted, micros, rounded } from '../../../base/format/figures.js';
-import type { Table } from '../../../base/format/table.js';
-import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
-import { printable } from '../../../base/runtime/printable.js';
-import type { LoadVerdict } from '../../../lab/load/verdict.js';
-import { describeMachine } from '../../../lab/measure/machine.js';
-import type { Output } from '../../terminal/terminal.js';
+import type { Result } from '../../../../benchmarks/harness/benchmark.ts';
+import type { DiskFigures } from '../../../../benchmarks/harness/disk.ts';
+import { type Durability, warmupOf } from '../../../../benchmarks/harness/settings.ts';
+import { count, counted, micros, rounded } from '../../../base/format/figures.ts';
+import type { Table } from '../../../base/format/table.ts';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import type { LoadVerdict } from '../../../lab/load/verdict.ts';
+import { describeMachine } from '../../../lab/measure/machine.ts';
+import type { Output } from '../../terminal/terminal.ts';
 
 /**
  * Returns the effective sync policy, to be reported with the options. Returns an empty object

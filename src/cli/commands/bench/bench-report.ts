@@ -8,16 +8,16 @@
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { against, findBuild } from '../../../../benchmarks/harness/other-build.js';
-import { defaultSections } from '../../../../benchmarks/report/default-sections.js';
-import { plotDirectory, sectionOf, withSection } from '../../../../benchmarks/report/page.js';
-import { withSpeeds } from '../../../../benchmarks/report/readme.js';
+import { against, findBuild } from '../../../../benchmarks/harness/other-build.ts';
+import { defaultSections } from '../../../../benchmarks/report/default-sections.ts';
+import { plotDirectory, sectionOf, withSection } from '../../../../benchmarks/report/page.ts';
+import { withSpeeds } from '../../../../benchmarks/report/readme.ts';
 import {
   type MeasuredExample,
   measureExamples,
   planOf,
-} from '../../../../benchmarks/report/runs.js';
-import { sections } from '../../../../benchmarks/report/sections.js';
+} from '../../../../benchmarks/report/runs.ts';
+import { sections } from '../../../../benchmarks/report/sections.ts';
 import {
   decimal,
   describe,
@@ -27,13 +27,13 @@ import {
   optional,
   optionError,
   text,
-} from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { checkOutputFile, prepareOutputDirectory, writeOutput } from '../../output-file.js';
-import { createProgress } from '../../terminal/progress.js';
-import type { Terminal } from '../../terminal/terminal.js';
+} from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { checkOutputFile, prepareOutputDirectory, writeOutput } from '../../output-file.ts';
+import { createProgress } from '../../terminal/progress.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 
 const settings = {
   runs: setting(

@@ -11,23 +11,23 @@
  * regenerates the benchmark documentation (`bench-report.ts`).
  */
 
-import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
-import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
-import { PeerFailure } from '../../../../benchmarks/harness/peer-failure.js';
-import { alignedLines } from '../../../base/format/table.js';
-import { flag, integer, optional } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { resolveOptions } from '../../../cluster/options.js';
-import { describeCommit } from '../../../lab/measure/machine.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { commandsFirst, groupedCommands } from '../../help-layout.js';
-import { createProgress } from '../../terminal/progress.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { jsonLine, reportOf, syncPolicyOf, textOf, withWarmup } from './bench-output.js';
-import { reportCommand } from './bench-report.js';
-import { sweepHelp, sweepSettings } from './sweep/flags.js';
-import { runSweep } from './sweep/sweep-command.js';
+import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.ts';
+import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.ts';
+import { PeerFailure } from '../../../../benchmarks/harness/peer-failure.ts';
+import { alignedLines } from '../../../base/format/table.ts';
+import { flag, integer, optional } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { resolveOptions } from '../../../cluster/options.ts';
+import { describeCommit } from '../../../lab/measure/machine.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { commandsFirst, groupedCommands } from '../../help-layout.ts';
+import { createProgress } from '../../terminal/progress.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { jsonLine, reportOf, syncPolicyOf, textOf, withWarmup } from './bench-output.ts';
+import { reportCommand } from './bench-report.ts';
+import { sweepHelp, sweepSettings } from './sweep/flags.ts';
+import { runSweep } from './sweep/sweep-command.ts';
 
 /** The flags that every benchmark accepts. */
 const common = {

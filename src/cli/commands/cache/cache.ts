@@ -4,25 +4,25 @@
  * the caches' keys, so the application does not need to be running.
  */
 
-import { count, percent } from '../../../base/format/figures.js';
-import { alignedLines } from '../../../base/format/table.js';
-import { checkOption, flag } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { untilAborted } from '../../../base/time/call-deadline.js';
-import { rootPrefix } from '../../../features/cache/format/keys.js';
+import { count, percent } from '../../../base/format/figures.ts';
+import { alignedLines } from '../../../base/format/table.ts';
+import { checkOption, flag } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { untilAborted } from '../../../base/time/call-deadline.ts';
+import { rootPrefix } from '../../../features/cache/format/keys.ts';
 import {
   type CacheOverview,
   cacheNamesFrom,
   cacheOverviewOf,
   clearCache,
-} from '../../../features/cache/overview.js';
-import { nameOption } from '../../../features/shared/arguments.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from '../store/key-argument.js';
-import { openDecoded, targetFlags } from '../store/target.js';
+} from '../../../features/cache/overview.ts';
+import { nameOption } from '../../../features/shared/arguments.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { formatKey, parseKey, quotedFlag } from '../store/key-argument.ts';
+import { openDecoded, targetFlags } from '../store/target.ts';
 
 const listFlags = { ...targetFlags, json: setting('print one JSON object', flag(false)) };
 

@@ -6,10 +6,10 @@
  * who gives up when the fault's time is over.
  */
 
-import { isRaftError, RaftError } from '../../../base/errors.js';
-import type { Cluster } from '../../../cluster/cluster.js';
-import type { ChangeFault } from '../../../lab/faults/change.js';
-import type { Undo } from '../../../lab/faults/nemesis.js';
+import { isRaftError, RaftError } from '../../../base/errors.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import type { ChangeFault } from '../../../lab/faults/change.ts';
+import type { Undo } from '../../../lab/faults/nemesis.ts';
 
 export class MembershipChanges {
   /** The number of membership calls that have succeeded. */

@@ -7,10 +7,10 @@
  */
 import { appendFileSync, closeSync, openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { formatEvent, type HistoryEvent } from '../../../lab/check/event.js';
-import { exitCode } from '../../command.js';
-import { type FaultsAndLeaders, faultsFile } from '../../fault-list.js';
-import { checkOutputFile, writeFor } from '../../output-file.js';
+import { formatEvent, type HistoryEvent } from '../../../lab/check/event.ts';
+import { exitCode } from '../../command.ts';
+import { type FaultsAndLeaders, faultsFile } from '../../fault-list.ts';
+import { checkOutputFile, writeFor } from '../../output-file.ts';
 
 const option = '--history';
 

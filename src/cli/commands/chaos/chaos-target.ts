@@ -9,12 +9,12 @@
  */
 
 import { setTimeout as pass } from 'node:timers/promises';
-import { isRaftError, RaftError } from '../../../base/errors.js';
-import type { Cluster } from '../../../cluster/cluster.js';
-import type { FaultTarget } from '../../../lab/faults/nemesis.js';
-import { isStorageFailure } from '../../../replica/node/node-storage.js';
-import type { DiskFaults } from '../../../storage/file-system/faulty.js';
-import type { MembershipChanges } from './chaos-changes.js';
+import { isRaftError, RaftError } from '../../../base/errors.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import type { FaultTarget } from '../../../lab/faults/nemesis.ts';
+import { isStorageFailure } from '../../../replica/node/node-storage.ts';
+import type { DiskFaults } from '../../../storage/file-system/faulty.ts';
+import type { MembershipChanges } from './chaos-changes.ts';
 
 /** How long to wait for a node to confirm that its disk is repaired. The node may be paused. */
 const repairTimeoutMs = 1_000;

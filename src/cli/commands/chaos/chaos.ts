@@ -11,7 +11,7 @@
  */
 
 import { basename } from 'node:path';
-import { counted } from '../../../base/format/figures.js';
+import { counted } from '../../../base/format/figures.ts';
 import {
   decimal,
   integer,
@@ -19,18 +19,18 @@ import {
   optional,
   optionError,
   text,
-} from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { Prng } from '../../../base/prng.js';
-import { systemClock } from '../../../base/time/clock.js';
-import type { Client } from '../../../client/client.js';
-import { openClient } from '../../../client/port.js';
-import type { Cluster } from '../../../cluster/cluster.js';
-import { createCluster } from '../../../cluster/create-cluster.js';
-import { clusterSeed, clusterSize } from '../../../cluster/options.js';
-import type { HistoryEvent } from '../../../lab/check/event.js';
-import { operationsOf } from '../../../lab/check/operation.js';
-import type { Band } from '../../../lab/check/page/history-page.js';
+} from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { Prng } from '../../../base/prng.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import type { Client } from '../../../client/client.ts';
+import { openClient } from '../../../client/port.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { createCluster } from '../../../cluster/create-cluster.ts';
+import { clusterSeed, clusterSize } from '../../../cluster/options.ts';
+import type { HistoryEvent } from '../../../lab/check/event.ts';
+import { operationsOf } from '../../../lab/check/operation.ts';
+import type { Band } from '../../../lab/check/page/history-page.ts';
 import {
   diskNames,
   drawPlan,
@@ -38,26 +38,26 @@ import {
   type NemesisName,
   nemesisNames,
   parseNemesis,
-} from '../../../lab/faults/fault-plan.js';
-import { Nemesis } from '../../../lab/faults/nemesis.js';
-import { HistoryRecorder } from '../../../lab/faults/recorder.js';
-import { needsOf, workloadNames } from '../../../lab/faults/workload.js';
-import { ScratchDirectory } from '../../../lab/measure/scratch-directory.js';
-import { faultEvent } from '../../../lab/recording/events.js';
-import type { RecordedEvent } from '../../../lab/recording/recording.js';
-import { prepareInputLogs } from '../../../replica/input-log/input-log-file.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { LeaderWatch } from '../../leader-watch.js';
-import { checkOutputFile } from '../../output-file.js';
-import { writeEvents } from '../../pages/run-events.js';
-import { createProgress } from '../../terminal/progress.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { exitCodeOf, runStep, verdictLine, worstOf, writePage } from '../../verdict.js';
-import { check, checkSeconds } from '../check.js';
-import { MembershipChanges } from './chaos-changes.js';
-import { HistoryFile } from './chaos-files.js';
-import { faultTarget, restartStopped } from './chaos-target.js';
+} from '../../../lab/faults/fault-plan.ts';
+import { Nemesis } from '../../../lab/faults/nemesis.ts';
+import { HistoryRecorder } from '../../../lab/faults/recorder.ts';
+import { needsOf, workloadNames } from '../../../lab/faults/workload.ts';
+import { ScratchDirectory } from '../../../lab/measure/scratch-directory.ts';
+import { faultEvent } from '../../../lab/recording/events.ts';
+import type { RecordedEvent } from '../../../lab/recording/recording.ts';
+import { prepareInputLogs } from '../../../replica/input-log/input-log-file.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { LeaderWatch } from '../../leader-watch.ts';
+import { checkOutputFile } from '../../output-file.ts';
+import { writeEvents } from '../../pages/run-events.ts';
+import { createProgress } from '../../terminal/progress.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { exitCodeOf, runStep, verdictLine, worstOf, writePage } from '../../verdict.ts';
+import { check, checkSeconds } from '../check.ts';
+import { MembershipChanges } from './chaos-changes.ts';
+import { HistoryFile } from './chaos-files.ts';
+import { faultTarget, restartStopped } from './chaos-target.ts';
 
 const options = {
   nodes: setting('the number of nodes', clusterSize),

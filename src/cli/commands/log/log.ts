@@ -10,27 +10,27 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.js';
-import { counted } from '../../../base/format/figures.js';
-import { flag } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { configurationText } from '../../../protocol/configuration-entry.js';
-import type { Configuration } from '../../../raft/index.js';
-import { actAsOwner } from '../../../storage/directory/directory-owner.js';
-import { dataFormat } from '../../../storage/format.js';
+import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.ts';
+import { counted } from '../../../base/format/figures.ts';
+import { flag } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { configurationText } from '../../../protocol/configuration-entry.ts';
+import type { Configuration } from '../../../raft/index.ts';
+import { actAsOwner } from '../../../storage/directory/directory-owner.ts';
+import { dataFormat } from '../../../storage/format.ts';
 import {
   inspectLog,
   type LogLine,
   type LogSummary,
   rebuildDirectory,
   verifyLog,
-} from '../../../storage/index.js';
-import { logLostError, repairAdviceFor } from '../../../storage/storage-error.js';
-import { type CommandMaker, exitCode, failureOf } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { type StoredNodes, storedNodesIn } from './stored-nodes.js';
+} from '../../../storage/index.ts';
+import { logLostError, repairAdviceFor } from '../../../storage/storage-error.ts';
+import { type CommandMaker, exitCode, failureOf } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { type StoredNodes, storedNodesIn } from './stored-nodes.ts';
 
 const inspectCommand = define({
   name: 'inspect',

@@ -7,18 +7,18 @@
  * Conditions that are repaired automatically at startup are not reported as problems.
  */
 import { basename, dirname, join, resolve } from 'node:path';
-import type { RaftError } from '../../../base/errors.js';
-import { decide, type NodeVerdict, type Verdicts } from '../../../cluster/directories/decision.js';
-import { foldersOf } from '../../../cluster/directories/found-clusters.js';
-import type { NodeLocations } from '../../../cluster/directories/layout.js';
-import { hasChanged, hasIdentity } from '../../../cluster/directories/logged-members.js';
-import { lookUp } from '../../../cluster/directories/lookup.js';
-import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
-import { findingIn, type Survey } from '../../../cluster/directories/survey.js';
-import { hasMissedUpgrade, isInterrupted } from '../../../cluster/directories/upgrade.js';
-import { nodesOfMainCluster } from '../../../storage/directory/identity.js';
-import { rejectNewerFiles } from '../../../storage/directory/newer-files.js';
-import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-system.js';
+import type { RaftError } from '../../../base/errors.ts';
+import { decide, type NodeVerdict, type Verdicts } from '../../../cluster/directories/decision.ts';
+import { foldersOf } from '../../../cluster/directories/found-clusters.ts';
+import type { NodeLocations } from '../../../cluster/directories/layout.ts';
+import { hasChanged, hasIdentity } from '../../../cluster/directories/logged-members.ts';
+import { lookUp } from '../../../cluster/directories/lookup.ts';
+import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.ts';
+import { findingIn, type Survey } from '../../../cluster/directories/survey.ts';
+import { hasMissedUpgrade, isInterrupted } from '../../../cluster/directories/upgrade.ts';
+import { nodesOfMainCluster } from '../../../storage/directory/identity.ts';
+import { rejectNewerFiles } from '../../../storage/directory/newer-files.ts';
+import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-system.ts';
 
 export interface StoredNode {
   readonly id: string;

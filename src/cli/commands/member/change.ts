@@ -7,21 +7,21 @@
  * `unknown` (it may have been made, or may still be), with different exit codes.
  */
 import { resolve } from 'node:path';
-import { isRaftError } from '../../../base/errors.js';
-import { flag, integer, optional, text } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
+import { isRaftError } from '../../../base/errors.ts';
+import { flag, integer, optional, text } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
 import {
   type ChangeOrder,
   type ChangeOutcome,
   changeMembers,
-} from '../../../sharing/socket/operator-messages.js';
-import { type CommandMaker, exitCode, failureOf } from '../../command.js';
-import { define } from '../../define-command.js';
-import { openDirectory } from '../../open-directory.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { upgradeFlag } from '../store/target.js';
-import { directoryOf, memberFlags } from './member-target.js';
+} from '../../../sharing/socket/operator-messages.ts';
+import { type CommandMaker, exitCode, failureOf } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { openDirectory } from '../../open-directory.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { upgradeFlag } from '../store/target.ts';
+import { directoryOf, memberFlags } from './member-target.ts';
 
 const changeFlags = {
   ...memberFlags,

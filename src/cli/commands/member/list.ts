@@ -5,20 +5,20 @@
  * the membership record (`members.json`) and starts no node.
  */
 
-import { count } from '../../../base/format/figures.js';
-import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
-import { storedMembershipRecord } from '../../../cluster/directories/stored-membership.js';
-import { resolveStored } from '../../../cluster/directories/stored-nodes.js';
-import type { Configuration, NodeId } from '../../../raft/index.js';
-import { callGateway, type MembersView } from '../../../sharing/socket/operator-messages.js';
-import type { CommandMaker } from '../../command.js';
-import { define } from '../../define-command.js';
-import { openDirectory } from '../../open-directory.js';
-import { targetFlags } from '../store/target.js';
-import { directoryOf, memberFlags } from './member-target.js';
-import { type MembershipStatus, membershipStatusOf } from './membership-status.js';
+import { count } from '../../../base/format/figures.ts';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { storedClusterIn } from '../../../cluster/directories/stored-cluster.ts';
+import { storedMembershipRecord } from '../../../cluster/directories/stored-membership.ts';
+import { resolveStored } from '../../../cluster/directories/stored-nodes.ts';
+import type { Configuration, NodeId } from '../../../raft/index.ts';
+import { callGateway, type MembersView } from '../../../sharing/socket/operator-messages.ts';
+import type { CommandMaker } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { openDirectory } from '../../open-directory.ts';
+import { targetFlags } from '../store/target.ts';
+import { directoryOf, memberFlags } from './member-target.ts';
+import { type MembershipStatus, membershipStatusOf } from './membership-status.ts';
 
 /** One row of the list. A field is `null` if its value is unknown. */
 interface ListedNode {

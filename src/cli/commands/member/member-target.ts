@@ -3,9 +3,9 @@
  * them. `--store` is declared only so that it can be rejected with a helpful message, because etcd
  * manages its own members.
  */
-import { flag, optionError } from '../../../base/options/options.js';
-import { type Setting, setting } from '../../../base/options/setting.js';
-import { targetFlags } from '../store/target.js';
+import { flag, optionError } from '../../../base/options/options.ts';
+import { type Setting, setting } from '../../../base/options/setting.ts';
+import { targetFlags } from '../store/target.ts';
 
 export const memberFlags: Pick<typeof targetFlags, 'dataDir' | 'store'> & {
   readonly json: Setting<boolean>;

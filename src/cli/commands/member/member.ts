@@ -4,11 +4,11 @@
  * `list.ts` shows the members. `change.ts` adds, promotes, removes and replaces nodes through Raft.
  * `recover.ts` forms a new cluster from the surviving nodes when a majority is permanently lost.
  */
-import type { CommandMaker } from '../../command.js';
-import { define } from '../../define-command.js';
-import { addCommand, promoteCommand, removeCommand, replaceCommand } from './change.js';
-import { listCommand } from './list.js';
-import { recoverCommand } from './recover.js';
+import type { CommandMaker } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { addCommand, promoteCommand, removeCommand, replaceCommand } from './change.ts';
+import { listCommand } from './list.ts';
+import { recoverCommand } from './recover.ts';
 
 export const memberCommand: CommandMaker = define({
   name: 'member',

@@ -2,7 +2,7 @@
  * Classifies a node's membership in a Raft configuration, for display by `balsa member list` and
  * `balsa status`.
  */
-import type { Configuration, NodeId } from '../../../raft/index.js';
+import type { Configuration, NodeId } from '../../../raft/index.ts';
 
 /**
  * A node's membership status. During joint consensus, a `joining` voter is only in the new

@@ -8,26 +8,26 @@
  * the cluster still has a majority.
  */
 
-import { describe, flag, optionError } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { wallClockMs } from '../../../base/time/clock.js';
-import { inSteps } from '../../../cluster/directories/in-steps.js';
-import type { Directories } from '../../../cluster/directories/layout.js';
-import { assertClosed, lockRemains, recover } from '../../../cluster/directories/recovery.js';
+import { describe, flag, optionError } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { wallClockMs } from '../../../base/time/clock.ts';
+import { inSteps } from '../../../cluster/directories/in-steps.ts';
+import type { Directories } from '../../../cluster/directories/layout.ts';
+import { assertClosed, lockRemains, recover } from '../../../cluster/directories/recovery.ts';
 import {
   planRecovery,
   type RecoveryPlan,
   remainsIn,
-} from '../../../cluster/directories/recovery-plan.js';
-import { finishReplacement } from '../../../cluster/directories/upgrade.js';
-import { resolveOptions } from '../../../cluster/options.js';
-import { configurationText } from '../../../protocol/configuration-entry.js';
-import { actAsOwner } from '../../../storage/directory/directory-owner.js';
-import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { directoryOf, memberFlags } from './member-target.js';
+} from '../../../cluster/directories/recovery-plan.ts';
+import { finishReplacement } from '../../../cluster/directories/upgrade.ts';
+import { resolveOptions } from '../../../cluster/options.ts';
+import { configurationText } from '../../../protocol/configuration-entry.ts';
+import { actAsOwner } from '../../../storage/directory/directory-owner.ts';
+import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { directoryOf, memberFlags } from './member-target.ts';
 
 export const recoverCommand: CommandMaker = define({
   name: 'recover',

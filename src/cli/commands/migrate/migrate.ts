@@ -9,24 +9,24 @@
  */
 
 import { existsSync, statSync } from 'node:fs';
-import type { CodecName } from '../../../api/codec.js';
-import type { LeaseId, Store } from '../../../api/store.js';
-import { count, counted } from '../../../base/format/figures.js';
-import { isAddress } from '../../../base/options/address.js';
-import { flag, optional, optionError, text } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { clusterIn } from '../../../cluster/directories/stored-cluster.js';
-import type { ClusterOptions } from '../../../cluster/public-options.js';
-import { openEtcdStore } from '../../../etcd/store.js';
-import { dataFormat } from '../../../storage/format.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { checkEtcdUrl } from '../../etcd-url.js';
-import { largestStore, openDirectory, openExclusively, openRaw } from '../../open-directory.js';
-import { readOptionsFile } from '../../options-file.js';
-import { createProgress } from '../../terminal/progress.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { countAll } from '../store/all-keys.js';
+import type { CodecName } from '../../../api/codec.ts';
+import type { LeaseId, Store } from '../../../api/store.ts';
+import { count, counted } from '../../../base/format/figures.ts';
+import { isAddress } from '../../../base/options/address.ts';
+import { flag, optional, optionError, text } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { clusterIn } from '../../../cluster/directories/stored-cluster.ts';
+import type { ClusterOptions } from '../../../cluster/public-options.ts';
+import { openEtcdStore } from '../../../etcd/store.ts';
+import { dataFormat } from '../../../storage/format.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { checkEtcdUrl } from '../../etcd-url.ts';
+import { largestStore, openDirectory, openExclusively, openRaw } from '../../open-directory.ts';
+import { readOptionsFile } from '../../options-file.ts';
+import { createProgress } from '../../terminal/progress.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { countAll } from '../store/all-keys.ts';
 import {
   type CopyOptions,
   type CopyResult,
@@ -35,7 +35,7 @@ import {
   copyStore,
   type Totals,
   totalsOf,
-} from './store-copy.js';
+} from './store-copy.ts';
 
 const optionsFile = optional(text('a JSON file'));
 

@@ -11,14 +11,14 @@
  * with a lease is written with the lease's remaining time as its TTL.
  */
 
-import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.js';
-import { onceRange } from '../../../api/once-records.js';
-import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
-import { optionError } from '../../../base/options/options.js';
-import { systemClock } from '../../../base/time/clock.js';
-import { isCommandKey, onceStart } from '../../../protocol/once-keys.js';
-import { Digest } from '../../../state-machine/digest/digest.js';
-import { allEntries, countAll } from '../store/all-keys.js';
+import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.ts';
+import { onceRange } from '../../../api/once-records.ts';
+import type { LeaseId, Store, StoreEntry } from '../../../api/store.ts';
+import { optionError } from '../../../base/options/options.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import { isCommandKey, onceStart } from '../../../protocol/once-keys.ts';
+import { Digest } from '../../../state-machine/digest/digest.ts';
+import { allEntries, countAll } from '../store/all-keys.ts';
 
 /**
  * The store to copy from. It must be opened with the codec `bytes`, so that values are unchanged.

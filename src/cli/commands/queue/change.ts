@@ -6,22 +6,22 @@
  * how many jobs it changed. If a job named by id is missing or in the wrong state, the other jobs
  * are still processed and the exit code is 4.
  */
-import { counted } from '../../../base/format/figures.js';
-import { flag, optionError } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
+import { counted } from '../../../base/format/figures.ts';
+import { flag, optionError } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
 import {
   type BulkResult,
   changeFailedJobs,
   changeJobs,
   removeCompletedJobs,
-} from '../../../features/queue/bulk.js';
-import type { Queue } from '../../../features/queue/index.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey } from '../store/key-argument.js';
-import { type NamingFlags, namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js';
+} from '../../../features/queue/bulk.ts';
+import type { Queue } from '../../../features/queue/index.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { formatKey } from '../store/key-argument.ts';
+import { type NamingFlags, namingFlags, parseJobId, queueWord, withQueue } from './queue-target.ts';
 
 const participles = { retry: 'retried', remove: 'removed', cancel: 'cancelled' } as const;
 type Verb = keyof typeof participles;

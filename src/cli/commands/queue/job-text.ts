@@ -3,11 +3,11 @@
  * detailed view or as JSON. Ids, data and errors come from applications, so all of them are escaped
  * before they reach the terminal.
  */
-import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
-import { printable } from '../../../base/runtime/printable.js';
-import type { JobError, JobInfo, JobState } from '../../../features/queue/index.js';
-import { jsonOfValue } from '../../../lab/values/value-json.js';
-import { formatKey } from '../store/key-argument.js';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import type { JobError, JobInfo, JobState } from '../../../features/queue/index.ts';
+import { jsonOfValue } from '../../../lab/values/value-json.ts';
+import { formatKey } from '../store/key-argument.ts';
 
 /** A job in any state, including completed. */
 type Job = Omit<JobInfo<unknown>, 'state'> & { readonly state: JobState | 'completed' };

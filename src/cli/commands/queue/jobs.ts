@@ -10,16 +10,16 @@ import {
   optional,
   optionError,
   text,
-} from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { untilAborted } from '../../../base/time/call-deadline.js';
-import { anyStateOption, pageOptions } from '../../../features/queue/options.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { formatKey } from '../store/key-argument.js';
-import { jsonOfJob, linesOfJob, tableOfJobs } from './job-text.js';
-import { namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js';
+} from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { untilAborted } from '../../../base/time/call-deadline.ts';
+import { anyStateOption, pageOptions } from '../../../features/queue/options.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { formatKey } from '../store/key-argument.ts';
+import { jsonOfJob, linesOfJob, tableOfJobs } from './job-text.ts';
+import { namingFlags, parseJobId, queueWord, withQueue } from './queue-target.ts';
 
 export const jobsCommand: CommandMaker = define({
   name: 'jobs',

@@ -6,29 +6,29 @@
  * - `balsa queue workers` lists the live workers of one queue.
  * - `balsa queue schedules` lists the cron schedules of one queue.
  */
-import type { Store } from '../../../api/store.js';
-import { count } from '../../../base/format/figures.js';
-import { alignedLines } from '../../../base/format/table.js';
-import { integer, optional } from '../../../base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { untilAborted } from '../../../base/time/call-deadline.js';
-import { sleep, systemClock } from '../../../base/time/clock.js';
-import { queuePrometheus, type WorkLimits } from '../../../features/queue/index.js';
-import { readEach } from '../../../features/queue/metrics.js';
+import type { Store } from '../../../api/store.ts';
+import { count } from '../../../base/format/figures.ts';
+import { alignedLines } from '../../../base/format/table.ts';
+import { integer, optional } from '../../../base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { untilAborted } from '../../../base/time/call-deadline.ts';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
+import { queuePrometheus, type WorkLimits } from '../../../features/queue/index.ts';
+import { readEach } from '../../../features/queue/metrics.ts';
 import {
   type QueueOverview,
   queueOverviewOf,
   schedulesOf,
   workersOf,
-} from '../../../features/queue/overview.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey } from '../store/key-argument.js';
-import { targetFlags } from '../store/target.js';
-import { ageText, timeText } from './job-text.js';
-import { namingFlags, queueFlags, queueWord, readQueues, withQueue } from './queue-target.js';
+} from '../../../features/queue/overview.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { formatKey } from '../store/key-argument.ts';
+import { targetFlags } from '../store/target.ts';
+import { ageText, timeText } from './job-text.ts';
+import { namingFlags, queueFlags, queueWord, readQueues, withQueue } from './queue-target.ts';
 
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 

@@ -3,10 +3,10 @@
  * start no new jobs. The pause is saved in the store, so it applies to all processes and survives
  * restarts.
  */
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { targetFlags } from '../store/target.js';
-import { namingFlags, queueWord, withQueue } from './queue-target.js';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { targetFlags } from '../store/target.ts';
+import { namingFlags, queueWord, withQueue } from './queue-target.ts';
 
 export const pauseCommand: CommandMaker = commandOf('pause', {
   summary: 'stop workers from starting new jobs',

@@ -2,18 +2,18 @@
  * Defines the flags and arguments that the `balsa queue` subcommands share, and opens the store and
  * the job queue that they name. A "word" is a raw command-line argument.
  */
-import type { Store } from '../../../api/store.js';
-import { checkOption, flag } from '../../../base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
-import { untilAborted } from '../../../base/time/call-deadline.js';
-import { openQueue, type Queue } from '../../../features/queue/index.js';
-import { prefixOf, rootPrefix, rulesKeyOf } from '../../../features/queue/keys.js';
-import { idOption } from '../../../features/queue/options.js';
-import { nameOption } from '../../../features/shared/arguments.js';
-import { exitCode } from '../../command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from '../store/key-argument.js';
-import { openDecoded, type TargetFlags, targetFlags } from '../store/target.js';
+import type { Store } from '../../../api/store.ts';
+import { checkOption, flag } from '../../../base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { untilAborted } from '../../../base/time/call-deadline.ts';
+import { openQueue, type Queue } from '../../../features/queue/index.ts';
+import { prefixOf, rootPrefix, rulesKeyOf } from '../../../features/queue/keys.ts';
+import { idOption } from '../../../features/queue/options.ts';
+import { nameOption } from '../../../features/shared/arguments.ts';
+import { exitCode } from '../../command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { formatKey, parseKey, quotedFlag } from '../store/key-argument.ts';
+import { openDecoded, type TargetFlags, targetFlags } from '../store/target.ts';
 
 export const queueFlags: typeof targetFlags & { readonly json: Setting<boolean> } = {
   ...targetFlags,

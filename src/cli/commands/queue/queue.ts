@@ -7,10 +7,10 @@
  * jobs, and `pause.ts` pauses and resumes a queue. All of them open the store through
  * `queue-target.ts`.
  */
-import type { CommandMaker } from '../../command.js';
-import { define } from '../../define-command.js';
-import { cancelCommand, removeCommand, retryCommand } from './change.js';
-import { jobCommand, jobsCommand } from './jobs.js';
+import type { CommandMaker } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { cancelCommand, removeCommand, retryCommand } from './change.ts';
+import { jobCommand, jobsCommand } from './jobs.ts';
 import {
   listCommand,
   listFlags,
@@ -18,8 +18,8 @@ import {
   runList,
   schedulesCommand,
   workersCommand,
-} from './list.js';
-import { pauseCommand, resumeCommand } from './pause.js';
+} from './list.ts';
+import { pauseCommand, resumeCommand } from './pause.ts';
 
 export const queueCommand: CommandMaker = define({
   name: 'queue',

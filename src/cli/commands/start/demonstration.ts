@@ -11,27 +11,27 @@
  * "undead" or "ghost" write was reported as rejected but took effect.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { type FailedOutcome, isRaftError, RaftError } from '../../../base/errors.js';
-import { count, counted, micros, ms, seconds } from '../../../base/format/figures.js';
-import { systemClock } from '../../../base/time/clock.js';
-import type { Cluster } from '../../../cluster/cluster.js';
-import { createCluster } from '../../../cluster/create-cluster.js';
-import { clientOnThisThread } from '../../../lab/load/clients.js';
+import { type FailedOutcome, isRaftError, RaftError } from '../../../base/errors.ts';
+import { count, counted, micros, ms, seconds } from '../../../base/format/figures.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { createCluster } from '../../../cluster/create-cluster.ts';
+import { clientOnThisThread } from '../../../lab/load/clients.ts';
 import {
   type FailoverTimes,
   killLeader,
   leaderOf,
   statusOf,
-} from '../../../lab/load/kill-leader.js';
-import { SteadyLoad } from '../../../lab/load/steady-load.js';
-import { verifyRun } from '../../../lab/load/verdict.js';
-import { Windows } from '../../../lab/load/windows.js';
-import { verifyLoad, type WriteRecord } from '../../../lab/load/write-record.js';
-import { stopwatch } from '../../../lab/measure/stopwatch.js';
-import type { NodeId } from '../../../raft/index.js';
-import { showLivePage, untilInterrupted } from '../../pages/live-page.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { Narrator } from './narrator.js';
+} from '../../../lab/load/kill-leader.ts';
+import { SteadyLoad } from '../../../lab/load/steady-load.ts';
+import { verifyRun } from '../../../lab/load/verdict.ts';
+import { Windows } from '../../../lab/load/windows.ts';
+import { verifyLoad, type WriteRecord } from '../../../lab/load/write-record.ts';
+import { stopwatch } from '../../../lab/measure/stopwatch.ts';
+import type { NodeId } from '../../../raft/index.ts';
+import { showLivePage, untilInterrupted } from '../../pages/live-page.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { Narrator } from './narrator.ts';
 
 export interface DemonstrationOptions {
   /** The number of nodes, 3 to 9. */

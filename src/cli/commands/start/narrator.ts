@@ -4,9 +4,9 @@
  * requested.
  */
 import { stripVTControlCharacters } from 'node:util';
-import { rounded } from '../../../base/format/figures.js';
-import { type Elapsed, stopwatch } from '../../../lab/measure/stopwatch.js';
-import type { Output } from '../../terminal/terminal.js';
+import { rounded } from '../../../base/format/figures.ts';
+import { type Elapsed, stopwatch } from '../../../lab/measure/stopwatch.ts';
+import type { Output } from '../../terminal/terminal.ts';
 
 /** The width of a row's first column, which holds a verb, so that the other columns line up. */
 const verbWidth = 11;

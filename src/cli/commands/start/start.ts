@@ -4,12 +4,12 @@
  * demo itself, and `narrator.ts` prints it.
  */
 
-import { decimal, flag, integer, optional } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { clusterSeed } from '../../../cluster/options.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { demonstrate } from './demonstration.js';
+import { decimal, flag, integer, optional } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { clusterSeed } from '../../../cluster/options.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { demonstrate } from './demonstration.ts';
 
 const options = {
   nodes: setting(

@@ -10,15 +10,15 @@
  * respond, the cluster is reported as unreachable.
  */
 
-import { isRaftError } from '../../../base/errors.js';
-import { counted, percent } from '../../../base/format/figures.js';
-import type { Operator } from '../../../cluster/shared/operator.js';
-import { isOnceShare } from '../../../protocol/once-keys.js';
-import { callGateway } from '../../../sharing/socket/operator-messages.js';
-import type { NodeStatus } from '../../../status/status.js';
-import { openDirectory } from '../../open-directory.js';
-import { type CallLimit, hasMajority } from '../../running-cluster.js';
-import { membershipStatusOf } from '../member/membership-status.js';
+import { isRaftError } from '../../../base/errors.ts';
+import { counted, percent } from '../../../base/format/figures.ts';
+import type { Operator } from '../../../cluster/shared/operator.ts';
+import { isOnceShare } from '../../../protocol/once-keys.ts';
+import { callGateway } from '../../../sharing/socket/operator-messages.ts';
+import type { NodeStatus } from '../../../status/status.ts';
+import { openDirectory } from '../../open-directory.ts';
+import { type CallLimit, hasMajority } from '../../running-cluster.ts';
+import { membershipStatusOf } from '../member/membership-status.ts';
 import {
   type Health,
   healthOf,
@@ -26,9 +26,9 @@ import {
   nodeHealth,
   type Problem,
   problemOf,
-} from './health.js';
-import { closedHealth, missingFilesIn } from './stored-health.js';
-import { takeoverRowsOf } from './takeovers.js';
+} from './health.ts';
+import { closedHealth, missingFilesIn } from './stored-health.ts';
+import { takeoverRowsOf } from './takeovers.ts';
 
 /**
  * The fill ratio at which a node counts as full. A store that rejects writes stays slightly below

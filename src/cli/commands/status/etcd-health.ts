@@ -3,9 +3,9 @@
  * results to the `Health` report that is also used for an embedded cluster, with one row per
  * member.
  */
-import type { MemberCall } from '../../../etcd/connection/member.js';
-import { healthOfEtcd, type MemberHealth } from '../../../etcd/health.js';
-import { type Health, healthOf, type NodeHealth, nodeHealth, problemOf } from './health.js';
+import type { MemberCall } from '../../../etcd/connection/member.ts';
+import { healthOfEtcd, type MemberHealth } from '../../../etcd/health.ts';
+import { type Health, healthOf, type NodeHealth, nodeHealth, problemOf } from './health.ts';
 
 export async function etcdHealth(url: string, options: object, call: MemberCall): Promise<Health> {
   const members = await healthOfEtcd(url, options, call);

@@ -3,10 +3,10 @@
  * for a running cluster, a closed cluster and an etcd. `--json` prints the `Health` object
  * unchanged, so its field names are part of the command's interface.
  */
-import { isRaftError } from '../../../base/errors.js';
-import { count, counted, percent } from '../../../base/format/figures.js';
-import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
-import { type TakeoverRow, takeoverLines } from './takeovers.js';
+import { isRaftError } from '../../../base/errors.ts';
+import { count, counted, percent } from '../../../base/format/figures.ts';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.ts';
+import { type TakeoverRow, takeoverLines } from './takeovers.ts';
 
 export interface Problem {
   readonly code: string;

@@ -6,16 +6,16 @@
  * and `etcd-health.ts` checks an etcd. Both return a `Health` report (`health.ts`), which is
  * printed as text or JSON.
  */
-import { flag } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { readOptionsFile } from '../../options-file.js';
-import { placeOf, targetFlags } from '../store/target.js';
-import { directoryHealth } from './directory-health.js';
-import { etcdHealth } from './etcd-health.js';
-import { healthLines } from './health.js';
+import { flag } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { readOptionsFile } from '../../options-file.ts';
+import { placeOf, targetFlags } from '../store/target.ts';
+import { directoryHealth } from './directory-health.ts';
+import { etcdHealth } from './etcd-health.ts';
+import { healthLines } from './health.ts';
 
 export const statusCommand: CommandMaker = define({
   name: 'status',

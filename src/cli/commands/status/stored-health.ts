@@ -3,13 +3,13 @@
  * closed cluster, and a quick test for missing files for a running one. They change nothing and
  * start no node.
  */
-import { pathIn } from '../../../cluster/directories/layout.js';
-import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
-import { findingIn } from '../../../cluster/directories/survey.js';
-import { verifyLog } from '../../../storage/index.js';
-import { logLostError } from '../../../storage/storage-error.js';
-import { storedNodesIn } from '../log/stored-nodes.js';
-import { type Health, healthOf, nodeHealth, type Problem, problemOf } from './health.js';
+import { pathIn } from '../../../cluster/directories/layout.ts';
+import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.ts';
+import { findingIn } from '../../../cluster/directories/survey.ts';
+import { verifyLog } from '../../../storage/index.ts';
+import { logLostError } from '../../../storage/storage-error.ts';
+import { storedNodesIn } from '../log/stored-nodes.ts';
+import { type Health, healthOf, nodeHealth, type Problem, problemOf } from './health.ts';
 
 /** Checks a closed cluster by reading and verifying everything that its nodes have stored. */
 export function closedHealth(dataDir: string): Health {

@@ -5,10 +5,10 @@
  * goes away, another process takes over. Each row shows when that happened, why, and how long the
  * store was unavailable.
  */
-import { ms } from '../../../base/format/figures.js';
-import { alignedLines } from '../../../base/format/table.js';
-import { type HostRun, type Takeover, takeoversOf } from '../../../sharing/socket/presence.js';
-import { timeText } from '../queue/job-text.js';
+import { ms } from '../../../base/format/figures.ts';
+import { alignedLines } from '../../../base/format/table.ts';
+import { type HostRun, type Takeover, takeoversOf } from '../../../sharing/socket/presence.ts';
+import { timeText } from '../queue/job-text.ts';
 
 /** One host failover. A field is `null` if its value is unknown. */
 export interface TakeoverRow {

@@ -3,8 +3,8 @@
  * copy or inspect it. A range includes those records only if it starts at their prefix, so the
  * store is read as consecutive ranges, one from each reserved prefix to the next.
  */
-import type { KeyRange, RangeOptions, Store, StoreEntry } from '../../../api/store.js';
-import { reservedPrefixes } from '../../../protocol/reserved-keys.js';
+import type { KeyRange, RangeOptions, Store, StoreEntry } from '../../../api/store.ts';
+import { reservedPrefixes } from '../../../protocol/reserved-keys.ts';
 
 const starts = Object.values(reservedPrefixes);
 

@@ -3,15 +3,15 @@
  * many were deleted. With `--once-records` it instead deletes the idempotency records that writes
  * with the `once` option have left.
  */
-import { onceRange } from '../../../api/once-records.js';
-import { flag, integer, optional, optionError, text } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import { allowInternalFlag, checkKey, checkRange } from './internal-guard.js';
-import { boundFlags, explainStar, parseKeyOrRange, quotedFlag } from './key-argument.js';
-import { openTarget, targetFlags, upgradeFlag } from './target.js';
-import { warnIfOutcomeUnknown } from './write-outcome.js';
+import { onceRange } from '../../../api/once-records.ts';
+import { flag, integer, optional, optionError, text } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { allowInternalFlag, checkKey, checkRange } from './internal-guard.ts';
+import { boundFlags, explainStar, parseKeyOrRange, quotedFlag } from './key-argument.ts';
+import { openTarget, targetFlags, upgradeFlag } from './target.ts';
+import { warnIfOutcomeUnknown } from './write-outcome.ts';
 
 export const deleteCommand: CommandMaker = define({
   name: 'delete',

@@ -3,19 +3,19 @@
  * `--raw` as plain text or bytes. The value is fetched as bytes and decoded here. If the store's
  * codec is neither recorded nor given, it is guessed from those bytes.
  */
-import { codecs } from '../../../api/codec.js';
-import type { StoreEntry } from '../../../api/store.js';
-import { unreadableAt } from '../../../api/stored-value.js';
-import { flag, integer, optional, optionError } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable, printableLines } from '../../../base/runtime/printable.js';
-import { codecOfBytes, jsonOfStored } from '../../../lab/values/value-json.js';
-import { isWellFormed } from '../../../protocol/text.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Output } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from './key-argument.js';
-import { codecFlag, openTarget, targetFlags } from './target.js';
+import { codecs } from '../../../api/codec.ts';
+import type { StoreEntry } from '../../../api/store.ts';
+import { unreadableAt } from '../../../api/stored-value.ts';
+import { flag, integer, optional, optionError } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable, printableLines } from '../../../base/runtime/printable.ts';
+import { codecOfBytes, jsonOfStored } from '../../../lab/values/value-json.ts';
+import { isWellFormed } from '../../../protocol/text.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Output } from '../../terminal/terminal.ts';
+import { formatKey, parseKey, quotedFlag } from './key-argument.ts';
+import { codecFlag, openTarget, targetFlags } from './target.ts';
 
 export const getCommand: CommandMaker = define({
   name: 'get',

@@ -2,12 +2,12 @@
  * Prevents `balsa set` and `balsa delete` from changing the internal keys of queues, caches and
  * idempotency records, unless the user passes `--allow-internal`.
  */
-import type { KeyRange, Store } from '../../../api/store.js';
-import type { RaftError } from '../../../base/errors.js';
-import { flag, optionError } from '../../../base/options/options.js';
-import { type Setting, setting } from '../../../base/options/setting.js';
-import { type KeyOwner, ownerOf, ownerPhrases } from '../../../lab/values/internal-keys.js';
-import { formatKey } from './key-argument.js';
+import type { KeyRange, Store } from '../../../api/store.ts';
+import type { RaftError } from '../../../base/errors.ts';
+import { flag, optionError } from '../../../base/options/options.ts';
+import { type Setting, setting } from '../../../base/options/setting.ts';
+import { type KeyOwner, ownerOf, ownerPhrases } from '../../../lab/values/internal-keys.ts';
+import { formatKey } from './key-argument.ts';
 
 export const allowInternalFlag: Setting<boolean> = setting(
   'allow changes to the internal keys of queues and caches, which can corrupt them',

@@ -9,7 +9,7 @@
  * parent that belongs to the job.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { tryOrUndefined } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.ts';
 
 interface ProcessStatus {
   readonly pid: number;

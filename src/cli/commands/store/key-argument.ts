@@ -6,7 +6,7 @@
  * string, and `--quoted` reads that form back. The names of queues, caches and locks, and job ids,
  * follow the same rules.
  */
-import type { KeyRange } from '../../../api/store.js';
+import type { KeyRange } from '../../../api/store.ts';
 import {
   describe,
   flag,
@@ -14,10 +14,10 @@ import {
   optional,
   optionError,
   text,
-} from '../../../base/options/options.js';
-import { type Setting, setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import type { Output } from '../../terminal/terminal.js';
+} from '../../../base/options/options.ts';
+import { type Setting, setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import type { Output } from '../../terminal/terminal.ts';
 
 export const quotedFlag: Setting<boolean> = setting(
   'parse a key that starts with " as a JSON string, as printed by "balsa keys"',

@@ -2,10 +2,10 @@
  * Implements `balsa keys`, which prints the keys of a store in sorted order, one per line, or
  * counts them. A prefix and bounds can restrict the range.
  */
-import { flag, integer, optional, optionError } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import type { CommandMaker } from '../../command.js';
-import { define } from '../../define-command.js';
+import { flag, integer, optional, optionError } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import type { CommandMaker } from '../../command.ts';
+import { define } from '../../define-command.ts';
 import {
   anyPrefix,
   boundFlags,
@@ -14,8 +14,8 @@ import {
   parseKey,
   quotedFlag,
   rangeOfFlags,
-} from './key-argument.js';
-import { openTarget, targetFlags } from './target.js';
+} from './key-argument.ts';
+import { openTarget, targetFlags } from './target.ts';
 
 /**
  * Output is buffered into chunks of this size, because one write per key would dominate the run

@@ -6,19 +6,19 @@
  * command and its descendants are killed. `process-group.ts` manages these processes on POSIX
  * systems, and `windows-job.ts` on Windows.
  */
-import type { Lock } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { flag, integer, invalidValue, optional } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { platform } from '../../../base/runtime/platform.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { type CommandMaker, exitCode, failureOf } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from './key-argument.js';
-import { runInGroup } from './process-group.js';
-import { type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
-import { runOnWindows } from './windows-job.js';
+import type { Lock } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { flag, integer, invalidValue, optional } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { platform } from '../../../base/runtime/platform.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { type CommandMaker, exitCode, failureOf } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { formatKey, parseKey, quotedFlag } from './key-argument.ts';
+import { runInGroup } from './process-group.ts';
+import { type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.ts';
+import { runOnWindows } from './windows-job.ts';
 
 const dayMs = 86_400_000;
 

@@ -13,10 +13,10 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Readable } from 'node:stream';
-import { sleep, systemClock, wallClockMs } from '../../../base/time/clock.js';
-import { exitCode } from '../../command.js';
-import { divertSignals } from '../../terminal/interruption.js';
-import { JobProcesses } from './job-processes.js';
+import { sleep, systemClock, wallClockMs } from '../../../base/time/clock.ts';
+import { exitCode } from '../../command.ts';
+import { divertSignals } from '../../terminal/interruption.ts';
+import { JobProcesses } from './job-processes.ts';
 
 export interface GroupOptions {
   readonly env: NodeJS.ProcessEnv;

@@ -5,22 +5,22 @@
  */
 
 import { addAbortSignal } from 'node:stream';
-import type { CodecName } from '../../../api/codec.js';
-import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.js';
-import { sizeLimitsOf } from '../../../api/write-limits.js';
-import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { overwrite } from '../../../lab/live/store/overwrite.js';
-import { codecOfBytes } from '../../../lab/values/value-json.js';
-import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { allRanges } from './all-keys.js';
-import { allowInternalFlag, checkKey } from './internal-guard.js';
-import { formatKey, parseKey, quotedFlag } from './key-argument.js';
-import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
-import { encodeInput, type ValueInput } from './value-input.js';
-import { warnIfOutcomeUnknown } from './write-outcome.js';
+import type { CodecName } from '../../../api/codec.ts';
+import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.ts';
+import { sizeLimitsOf } from '../../../api/write-limits.ts';
+import { describe, flag, integer, optional, optionError } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { overwrite } from '../../../lab/live/store/overwrite.ts';
+import { codecOfBytes } from '../../../lab/values/value-json.ts';
+import { type CommandMaker, exitCode } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { allRanges } from './all-keys.ts';
+import { allowInternalFlag, checkKey } from './internal-guard.ts';
+import { formatKey, parseKey, quotedFlag } from './key-argument.ts';
+import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.ts';
+import { encodeInput, type ValueInput } from './value-input.ts';
+import { warnIfOutcomeUnknown } from './write-outcome.ts';
 
 /**
  * The size limit for standard input. It is several times the maximum value size, because JSON is

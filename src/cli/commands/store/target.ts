@@ -9,8 +9,8 @@
  * `balsa queue` and `balsa cache`.
  */
 
-import { type CodecName, codecOption } from '../../../api/codec.js';
-import type { Store } from '../../../api/store.js';
+import { type CodecName, codecOption } from '../../../api/codec.ts';
+import type { Store } from '../../../api/store.ts';
 import {
   checkOption,
   flag,
@@ -18,15 +18,15 @@ import {
   optional,
   optionError,
   text,
-} from '../../../base/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
-import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
-import { openEtcdStore } from '../../../etcd/store.js';
-import { codecOfBytes } from '../../../lab/values/value-json.js';
-import { checkCodec } from '../../../storage/directory/identity.js';
-import { checkEtcdUrl } from '../../etcd-url.js';
-import { type OpenedDirectory, openDirectory } from '../../open-directory.js';
-import { readOptionsFile } from '../../options-file.js';
+} from '../../../base/options/options.ts';
+import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { storedClusterIn } from '../../../cluster/directories/stored-cluster.ts';
+import { openEtcdStore } from '../../../etcd/store.ts';
+import { codecOfBytes } from '../../../lab/values/value-json.ts';
+import { checkCodec } from '../../../storage/directory/identity.ts';
+import { checkEtcdUrl } from '../../etcd-url.ts';
+import { type OpenedDirectory, openDirectory } from '../../open-directory.ts';
+import { readOptionsFile } from '../../options-file.ts';
 
 export const targetFlags: {
   readonly dataDir: Setting<string | undefined>;

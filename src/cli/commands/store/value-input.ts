@@ -7,13 +7,13 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import { type CodecName, codecs } from '../../../api/codec.js';
-import { optionError } from '../../../base/options/options.js';
-import { tagProperty } from '../../../lab/values/value-json.js';
-import { parseJson, parseValue } from '../../../lab/values/value-parser.js';
-import { plainBytesOf } from '../../../protocol/bytes.js';
-import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
-import { leastBytesOfInput } from './input-size.js';
+import { type CodecName, codecs } from '../../../api/codec.ts';
+import { optionError } from '../../../base/options/options.ts';
+import { tagProperty } from '../../../lab/values/value-json.ts';
+import { parseJson, parseValue } from '../../../lab/values/value-parser.ts';
+import { plainBytesOf } from '../../../protocol/bytes.ts';
+import { checkValueSize } from '../../../protocol/encoding/value-errors.ts';
+import { leastBytesOfInput } from './input-size.ts';
 
 /** How the tagged JSON of a value in the `bytes` codec begins. */
 const taggedBytes = Buffer.from(`{"${tagProperty}":"Uint8Array",`);

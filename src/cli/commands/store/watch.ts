@@ -6,19 +6,19 @@
  * resumes after the last revision printed.
  */
 
-import type { CodecName } from '../../../api/codec.js';
-import type { Change, Store } from '../../../api/store.js';
-import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
-import { integer, optional } from '../../../base/options/options.js';
-import { setting } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { jsonOfStored, jsonOfUnreadable } from '../../../lab/values/value-json.js';
-import type { CommandMaker } from '../../command.js';
-import { define } from '../../define-command.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { jsonOfEntry } from './get.js';
-import { anyPrefix, boundFlags, parseKeyOrRange, quotedFlag } from './key-argument.js';
-import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.js';
+import type { CodecName } from '../../../api/codec.ts';
+import type { Change, Store } from '../../../api/store.ts';
+import { isRaftError, tryOrUndefined } from '../../../base/errors.ts';
+import { integer, optional } from '../../../base/options/options.ts';
+import { setting } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { jsonOfStored, jsonOfUnreadable } from '../../../lab/values/value-json.ts';
+import type { CommandMaker } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { jsonOfEntry } from './get.ts';
+import { anyPrefix, boundFlags, parseKeyOrRange, quotedFlag } from './key-argument.ts';
+import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.ts';
 
 export const watchCommand: CommandMaker = define({
   name: 'watch',

@@ -10,8 +10,8 @@
  */
 import { statSync } from 'node:fs';
 import { basename, delimiter, extname, join, resolve } from 'node:path';
-import { tryOrUndefined } from '../../../base/errors.js';
-import { describe, optionError } from '../../../base/options/options.js';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import { describe, optionError } from '../../../base/options/options.ts';
 
 /** The arguments of `spawn`. */
 export interface WindowsCommand {

@@ -8,10 +8,10 @@
  * process table.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { exitCode } from '../../command.js';
-import { divertSignals } from '../../terminal/interruption.js';
-import { type ExitResult, type GroupOptions, notStarted, waitForExit } from './process-group.js';
-import { systemProgram, windowsCommand } from './windows-command.js';
+import { exitCode } from '../../command.ts';
+import { divertSignals } from '../../terminal/interruption.ts';
+import { type ExitResult, type GroupOptions, notStarted, waitForExit } from './process-group.ts';
+import { systemProgram, windowsCommand } from './windows-command.ts';
 
 /**
  * Runs a command and resolves once it has exited. If the signal aborts, it also waits until the

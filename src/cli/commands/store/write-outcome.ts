@@ -2,8 +2,8 @@
  * Warns the user of `balsa set` or `balsa delete` when a write failed with an unknown outcome.
  * After a timeout or Ctrl-C, for example, the write may still have been applied.
  */
-import { isRaftError } from '../../../base/errors.js';
-import type { Terminal } from '../../terminal/terminal.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 
 /**
  * Awaits a write and passes on its result or error, printing a warning if the outcome is unknown.

@@ -5,9 +5,9 @@
  * An `Order` is the requested action, such as crashing a node. A `Scene` is the current state of
  * the cluster, from which the wording of the prompt is derived.
  */
-import { confirmationFor } from '../../../lab/recording/fault-confirmation.js';
-import type { Order } from '../../../lab/recording/live.js';
-import type { Scene } from '../../../lab/recording/scene.js';
+import { confirmationFor } from '../../../lab/recording/fault-confirmation.ts';
+import type { Order } from '../../../lab/recording/live.ts';
+import type { Scene } from '../../../lab/recording/scene.ts';
 
 const changedNotice = 'Nothing was done, because the cluster has changed.';
 

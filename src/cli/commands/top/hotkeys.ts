@@ -6,12 +6,12 @@
  * action. A hotkey is therefore ignored if it follows the same key within `repeatMs`, or while its
  * previous order is still running.
  */
-import type { Clock } from '../../../base/time/clock.js';
-import { leadersOf } from '../../../lab/recording/headline.js';
-import type { Order } from '../../../lab/recording/live.js';
-import type { Scene } from '../../../lab/recording/scene.js';
-import { Confirmation } from './confirmation.js';
-import { NodePrompt } from './node-prompt.js';
+import type { Clock } from '../../../base/time/clock.ts';
+import { leadersOf } from '../../../lab/recording/headline.ts';
+import type { Order } from '../../../lab/recording/live.ts';
+import type { Scene } from '../../../lab/recording/scene.ts';
+import { Confirmation } from './confirmation.ts';
+import { NodePrompt } from './node-prompt.ts';
 
 /** Longer than the delay before a held key begins to repeat, which is 660 ms by default in X11. */
 const repeatMs = 700;

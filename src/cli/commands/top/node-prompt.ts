@@ -3,7 +3,7 @@
  * (`r`) or promote (`v`). Removal is permanent, so a single stray key press must not be enough to
  * cause it. The result is an `Order`, an action for `balsa top` to perform on the cluster.
  */
-import type { Order } from '../../../lab/recording/live.js';
+import type { Order } from '../../../lab/recording/live.ts';
 
 const questions = {
   '-': { order: 'remove', text: 'Remove which node?' },

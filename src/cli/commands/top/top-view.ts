@@ -6,8 +6,8 @@
  * `Projector` folds them into a `Scene`, the state of the cluster at one moment, and the view
  * renders the latest scene. This file does no terminal I/O.
  */
-import { ms } from '../../../base/format/figures.js';
-import { printable } from '../../../base/runtime/printable.js';
+import { ms } from '../../../base/format/figures.ts';
+import { printable } from '../../../base/runtime/printable.ts';
 import {
   electionText,
   faultEndText,
@@ -16,7 +16,7 @@ import {
   subline,
   termExplained,
   verdictText,
-} from '../../../lab/recording/headline.js';
+} from '../../../lab/recording/headline.ts';
 import {
   conditionOf,
   jointExplained,
@@ -24,10 +24,10 @@ import {
   listed,
   MemberNarrator,
   membershipStatusOf,
-} from '../../../lab/recording/members.js';
-import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
-import { Projector, type Scene } from '../../../lab/recording/scene.js';
-import type { Output } from '../../terminal/terminal.js';
+} from '../../../lab/recording/members.ts';
+import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.ts';
+import { Projector, type Scene } from '../../../lab/recording/scene.ts';
+import type { Output } from '../../terminal/terminal.ts';
 
 export interface TopSize {
   readonly columns: number;

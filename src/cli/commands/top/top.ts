@@ -9,26 +9,26 @@
  * exits.
  */
 
-import { optional, text } from '../../../base/options/options.js';
-import { setting, type ValuesOf } from '../../../base/options/setting.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { sleep, systemClock } from '../../../base/time/clock.js';
-import type { Cluster } from '../../../cluster/cluster.js';
-import { createCluster } from '../../../cluster/create-cluster.js';
-import { clusterSeed, clusterSize } from '../../../cluster/options.js';
-import type { AttachedCluster } from '../../../lab/live/attached-cluster.js';
-import { Broadcaster } from '../../../lab/live/broadcaster.js';
-import { Controls } from '../../../lab/live/controls.js';
-import { leadersOf } from '../../../lab/recording/headline.js';
-import type { Order, OrderResult } from '../../../lab/recording/live.js';
-import type { Scene } from '../../../lab/recording/scene.js';
-import type { CommandMaker } from '../../command.js';
-import { define } from '../../define-command.js';
-import { attach, controlFlag } from '../../running-cluster.js';
-import { Screen } from '../../terminal/screen.js';
-import type { Terminal } from '../../terminal/terminal.js';
-import { Hotkeys } from './hotkeys.js';
-import { TopView, wrapped } from './top-view.js';
+import { optional, text } from '../../../base/options/options.ts';
+import { setting, type ValuesOf } from '../../../base/options/setting.ts';
+import { printable } from '../../../base/runtime/printable.ts';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { createCluster } from '../../../cluster/create-cluster.ts';
+import { clusterSeed, clusterSize } from '../../../cluster/options.ts';
+import type { AttachedCluster } from '../../../lab/live/attached-cluster.ts';
+import { Broadcaster } from '../../../lab/live/broadcaster.ts';
+import { Controls } from '../../../lab/live/controls.ts';
+import { leadersOf } from '../../../lab/recording/headline.ts';
+import type { Order, OrderResult } from '../../../lab/recording/live.ts';
+import type { Scene } from '../../../lab/recording/scene.ts';
+import type { CommandMaker } from '../../command.ts';
+import { define } from '../../define-command.ts';
+import { attach, controlFlag } from '../../running-cluster.ts';
+import { Screen } from '../../terminal/screen.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { Hotkeys } from './hotkeys.ts';
+import { TopView, wrapped } from './top-view.ts';
 
 const options = {
   nodes: setting(

@@ -3,13 +3,13 @@
  * distribution of the time without a leader after a crash. Each range of election timeouts has one
  * curve, and Ongaro's original quantiles are overlaid as marks.
  */
-import { count, ms } from '../../../base/format/figures.js';
-import type { LinePlot, LinePoint } from '../../../base/format/plot/line-plot.js';
-import { scaleOf } from '../../../base/format/plot/scale.js';
-import { graphs, type Variant } from '../../../lab/sim/elections/figure-16.js';
-import { originalQuantiles } from '../../../lab/sim/elections/original.js';
-import { downtimeMsMax } from '../../../lab/sim/elections/trial.js';
-import { type Series, seriesOf } from './series.js';
+import { count, ms } from '../../../base/format/figures.ts';
+import type { LinePlot, LinePoint } from '../../../base/format/plot/line-plot.ts';
+import { scaleOf } from '../../../base/format/plot/scale.ts';
+import { graphs, type Variant } from '../../../lab/sim/elections/figure-16.ts';
+import { originalQuantiles } from '../../../lab/sim/elections/original.ts';
+import { downtimeMsMax } from '../../../lab/sim/elections/trial.ts';
+import { type Series, seriesOf } from './series.ts';
 
 const pointsMax = 200;
 const logAxisMsMin = 50;

@@ -3,9 +3,9 @@
  * election experiment (§9.3, Figure 16). It compares the simulated downtimes with the paper's
  * figures. A conclusion that depends on the results is included only if this run supports it.
  */
-import { count, counted, fixed, ms, percent } from '../../../base/format/figures.js';
-import { paperFigures, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
-import { downtimeText, type Series, seriesOf } from './series.js';
+import { count, counted, fixed, ms, percent } from '../../../base/format/figures.ts';
+import { paperFigures, type Range, type Variant } from '../../../lab/sim/elections/figure-16.ts';
+import { downtimeText, type Series, seriesOf } from './series.ts';
 
 const { median, worst, mean } = paperFigures;
 

@@ -7,14 +7,14 @@
  * `quantiles.ts` and `distributions.ts` compare them with Ongaro's measurements in a table and in
  * plots, and `findings.ts` writes the discussion.
  */
-import { count, counted, ms } from '../../../base/format/figures.js';
-import { type Markup, markup } from '../../../base/format/markup.js';
+import { count, counted, ms } from '../../../base/format/figures.ts';
+import { type Markup, markup } from '../../../base/format/markup.ts';
 import {
   mainVariants,
   model,
   paperFigures,
   type Variant,
-} from '../../../lab/sim/elections/figure-16.js';
+} from '../../../lab/sim/elections/figure-16.ts';
 import {
   type Chapter,
   type ExperimentContext,
@@ -22,11 +22,11 @@ import {
   plotMarkup,
   prose,
   tableMarkup,
-} from '../chapter.js';
-import { distributionPlot } from './distributions.js';
-import { findingsOf, splits } from './findings.js';
-import { fitSummary, quantileLegend, quantileTable } from './quantiles.js';
-import { downtimeText, runSeries, type Series, seriesOf } from './series.js';
+} from '../chapter.ts';
+import { distributionPlot } from './distributions.ts';
+import { findingsOf, splits } from './findings.ts';
+import { fitSummary, quantileLegend, quantileTable } from './quantiles.ts';
+import { downtimeText, runSeries, type Series, seriesOf } from './series.ts';
 
 const setup =
   'Ongaro and Ousterhout crash the leader of five servers 1,000 times for each range of election ' +

@@ -4,10 +4,10 @@
  * `balsa report`. The "gap" of a timeout range is the largest difference between the two cumulative
  * distributions at Ongaro's quantiles.
  */
-import { count, fixed } from '../../../base/format/figures.js';
-import type { Table } from '../../../base/format/table.js';
-import { largestGap, originalQuantiles } from '../../../lab/sim/elections/original.js';
-import { downtimeText, type Series, seriesOf } from './series.js';
+import { count, fixed } from '../../../base/format/figures.ts';
+import type { Table } from '../../../base/format/table.ts';
+import { largestGap, originalQuantiles } from '../../../lab/sim/elections/original.ts';
+import { downtimeText, type Series, seriesOf } from './series.ts';
 
 /**
  * A larger gap is reported as a difference. With 200 trials, sampling error alone can cause about

@@ -4,12 +4,12 @@
  * one is elected. A series is all the trials for one range of election timeouts and one variant of
  * the model, such as "with PreVote".
  */
-import { ms } from '../../../base/format/figures.js';
-import { spreadOf } from '../../../base/format/spread.js';
-import { nextTurn } from '../../../base/time/clock.js';
-import { planSeries, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
-import { downtimeMsMax, type ElectionTrial } from '../../../lab/sim/elections/trial.js';
-import type { ExperimentContext } from '../chapter.js';
+import { ms } from '../../../base/format/figures.ts';
+import { spreadOf } from '../../../base/format/spread.ts';
+import { nextTurn } from '../../../base/time/clock.ts';
+import { planSeries, type Range, type Variant } from '../../../lab/sim/elections/figure-16.ts';
+import { downtimeMsMax, type ElectionTrial } from '../../../lab/sim/elections/trial.ts';
+import type { ExperimentContext } from '../chapter.ts';
 
 /**
  * The statistics of one series. Times are in milliseconds, and are `Infinity` if they depend on a

@@ -10,16 +10,16 @@
  * entry would be stale if `bytesMax` were later removed.
  */
 
-import type { Call } from '../../../api/bounds/bounded-call.js';
-import type { ReadOptions, Store, Value } from '../../../api/store.js';
-import { failureOf } from '../../../api/write-outcome.js';
-import { invalidValue } from '../../../base/options/options.js';
-import { allSettled } from '../../../base/runtime/promises.js';
-import { isPlain } from '../../cache/format/keys.js';
-import type { CacheScan } from '../../cache/scan.js';
-import type { Cache } from '../../cache/types.js';
-import { expiryAfter, hashedKey, isHashed, readKeysMax, writeInGroups } from '../namespace.js';
-import type { Entries, PlainEntries, WatchedKeys } from './entries.js';
+import type { Call } from '../../../api/bounds/bounded-call.ts';
+import type { ReadOptions, Store, Value } from '../../../api/store.ts';
+import { failureOf } from '../../../api/write-outcome.ts';
+import { invalidValue } from '../../../base/options/options.ts';
+import { allSettled } from '../../../base/runtime/promises.ts';
+import { isPlain } from '../../cache/format/keys.ts';
+import type { CacheScan } from '../../cache/scan.ts';
+import type { Cache } from '../../cache/types.ts';
+import { expiryAfter, hashedKey, isHashed, readKeysMax, writeInGroups } from '../namespace.ts';
+import type { Entries, PlainEntries, WatchedKeys } from './entries.ts';
 
 export interface OpenedCache {
   readonly cache: Cache;

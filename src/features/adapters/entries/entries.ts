@@ -6,8 +6,8 @@
  * size-limited cache (`CachedEntries`). `Placement` chooses between them.
  */
 import { createHash } from 'node:crypto';
-import type { ReadOptions, Value } from '../../../api/store.js';
-import type { OpenedStore } from '../namespace.js';
+import type { ReadOptions, Value } from '../../../api/store.ts';
+import type { OpenedStore } from '../namespace.ts';
 
 /** The entries of one namespace. Keys are the framework's keys, not store keys. */
 export interface Entries<T> {

@@ -7,17 +7,17 @@
  * entries are never deleted wholesale like this, because they may be the only copy of their data.
  */
 
-import type { Call } from '../../../api/bounds/bounded-call.js';
-import type { BasicStore, Store } from '../../../api/store.js';
-import { type OptionTable, optional } from '../../../base/options/options.js';
-import { StoreCache } from '../../cache/cache.js';
-import { CacheKeys } from '../../cache/format/keys.js';
-import { bytesMaxOption } from '../../cache/options.js';
-import { CacheScan } from '../../cache/scan.js';
-import type { OpenedStore } from '../namespace.js';
-import { timeoutOptions } from '../options.js';
-import { CachedEntries, type OpenedCache } from './cached-entries.js';
-import type { Entries, PlainEntries } from './entries.js';
+import type { Call } from '../../../api/bounds/bounded-call.ts';
+import type { BasicStore, Store } from '../../../api/store.ts';
+import { type OptionTable, optional } from '../../../base/options/options.ts';
+import { StoreCache } from '../../cache/cache.ts';
+import { CacheKeys } from '../../cache/format/keys.ts';
+import { bytesMaxOption } from '../../cache/options.ts';
+import { CacheScan } from '../../cache/scan.ts';
+import type { OpenedStore } from '../namespace.ts';
+import { timeoutOptions } from '../options.ts';
+import { CachedEntries, type OpenedCache } from './cached-entries.ts';
+import type { Entries, PlainEntries } from './entries.ts';
 
 export interface PlacementOptions {
   readonly timeoutMs: number | undefined;

@@ -4,10 +4,10 @@
  * `splitBatches` option written in several parts.
  */
 
-import type { BasicStore, Value } from '../../../api/store.js';
-import { tooLarge } from '../../../api/write-limits.js';
-import { isRaftError, RaftError } from '../../../base/errors.js';
-import type { LevelSpace } from './level-space.js';
+import type { BasicStore, Value } from '../../../api/store.ts';
+import { tooLarge } from '../../../api/write-limits.ts';
+import { isRaftError, RaftError } from '../../../base/errors.ts';
+import type { LevelSpace } from './level-space.ts';
 
 /** A put, or a delete if the value is `undefined`. */
 type LevelWrite = readonly [key: Buffer, value: Value | undefined];

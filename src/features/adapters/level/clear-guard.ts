@@ -4,14 +4,14 @@
  * abstract-level ignores options that it does not understand, and `clear` without a range deletes
  * every key. A misspelled range would therefore wipe the database, so this guard rejects it.
  */
-import { rangeFields } from '../../../api/key-range.js';
+import { rangeFields } from '../../../api/key-range.ts';
 import {
   checkOption,
   describe,
   invalidValue,
   nameAdvice,
   optionError,
-} from '../../../base/options/options.js';
+} from '../../../base/options/options.ts';
 
 interface Database {
   clear(options?: object): Promise<void>;

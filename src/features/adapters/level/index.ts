@@ -12,18 +12,18 @@
  * until all earlier reads have fixed their revision.
  */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
-import type { Call } from '../../../api/bounds/bounded-call.js';
-import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
-import { checkOptions, copyOptions } from '../../../base/options/options.js';
-import { AdapterCalls } from '../adapter-calls.js';
-import { checkFramework, unsupportedVersionError } from '../framework-version.js';
-import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
-import { type CheckedLevelOptions, type LevelOptions, levelOptions } from '../options.js';
-import { storeWrites, writeAtomically, writeInParts } from './batch.js';
-import { guardClear } from './clear-guard.js';
-import { LevelIterator, type LevelScan } from './iterator.js';
-import { LevelSpace, rangeBetween } from './level-space.js';
-import { HeldRevision, hasSnapshots, LevelSnapshot } from './snapshot.js';
+import type { Call } from '../../../api/bounds/bounded-call.ts';
+import type { BasicStore, KeyRange, Value } from '../../../api/store.ts';
+import { checkOptions, copyOptions } from '../../../base/options/options.ts';
+import { AdapterCalls } from '../adapter-calls.ts';
+import { checkFramework, unsupportedVersionError } from '../framework-version.ts';
+import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.ts';
+import { type CheckedLevelOptions, type LevelOptions, levelOptions } from '../options.ts';
+import { storeWrites, writeAtomically, writeInParts } from './batch.ts';
+import { guardClear } from './clear-guard.ts';
+import { LevelIterator, type LevelScan } from './iterator.ts';
+import { LevelSpace, rangeBetween } from './level-space.ts';
+import { HeldRevision, hasSnapshots, LevelSnapshot } from './snapshot.ts';
 
 export type { LevelOptions };
 

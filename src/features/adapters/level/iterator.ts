@@ -4,8 +4,8 @@
  * scan at the same revision.
  */
 import { AbstractIterator } from 'abstract-level';
-import type { CallLimit } from '../../../api/bounds/call-limit.js';
-import type { StoreEntry } from '../../../api/store.js';
+import type { CallLimit } from '../../../api/bounds/call-limit.ts';
+import type { StoreEntry } from '../../../api/store.ts';
 import {
   isBetween,
   type LevelBound,
@@ -13,8 +13,8 @@ import {
   type LevelRange,
   type LevelSpace,
   rangeBetween,
-} from './level-space.js';
-import type { HeldRevision, LevelSnapshot } from './snapshot.js';
+} from './level-space.ts';
+import type { HeldRevision, LevelSnapshot } from './snapshot.ts';
 
 /** The options that abstract-level passes to `_iterator` and `_clear`. */
 export interface LevelScan extends LevelRange {

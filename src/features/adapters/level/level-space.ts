@@ -7,14 +7,14 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import type { CodecName } from '../../../api/codec.js';
-import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.js';
-import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
-import type { SizeLimits } from '../../../api/write-limits.js';
-import { describe, optionError } from '../../../base/options/options.js';
-import { plainBytesOf } from '../../../protocol/bytes.js';
-import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
-import type { OpenedStore } from '../namespace.js';
+import type { CodecName } from '../../../api/codec.ts';
+import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.ts';
+import type { BasicStore, KeyRange, Value } from '../../../api/store.ts';
+import type { SizeLimits } from '../../../api/write-limits.ts';
+import { describe, optionError } from '../../../base/options/options.ts';
+import { plainBytesOf } from '../../../protocol/bytes.ts';
+import { checkValueSize } from '../../../protocol/encoding/value-errors.ts';
+import type { OpenedStore } from '../namespace.ts';
 
 /** Level's range options. */
 export interface LevelRange {

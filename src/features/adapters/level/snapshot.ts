@@ -6,10 +6,10 @@
  * revision readable: it starts a scan and leaves it open until the snapshot or iterator is closed.
  */
 import * as level from 'abstract-level';
-import type { Call } from '../../../api/bounds/bounded-call.js';
-import type { CallLimit } from '../../../api/bounds/call-limit.js';
-import type { BasicStore, KeyRange } from '../../../api/store.js';
-import { allSettled } from '../../../base/runtime/promises.js';
+import type { Call } from '../../../api/bounds/bounded-call.ts';
+import type { CallLimit } from '../../../api/bounds/call-limit.ts';
+import type { BasicStore, KeyRange } from '../../../api/store.ts';
+import { allSettled } from '../../../base/runtime/promises.ts';
 
 /** Pins the store's current revision for a key range, until `close` is called. */
 export class HeldRevision {

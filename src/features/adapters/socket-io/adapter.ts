@@ -8,12 +8,12 @@
  * before the request has reached the store.
  */
 import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'socket.io-adapter';
-import { RaftError } from '../../../base/errors.js';
-import { nextTick, systemClock } from '../../../base/time/clock.js';
-import { Adapter, ClusterAdapter, MessageType } from './base.js';
-import type { Member } from './member.js';
-import type { MessageFields, MessageHeader, Packet, ParserOwner } from './messages.js';
-import { SealingKey } from './sealing.js';
+import { RaftError } from '../../../base/errors.ts';
+import { nextTick, systemClock } from '../../../base/time/clock.ts';
+import { Adapter, ClusterAdapter, MessageType } from './base.ts';
+import type { Member } from './member.ts';
+import type { MessageFields, MessageHeader, Packet, ParserOwner } from './messages.ts';
+import { SealingKey } from './sealing.ts';
 
 /** The parts of a socket.io namespace that the adapter uses. */
 export interface Namespace {

@@ -7,7 +7,7 @@
  * install.
  */
 import * as base from 'socket.io-adapter';
-import { optionError } from '../../../base/options/options.js';
+import { optionError } from '../../../base/options/options.ts';
 
 export const Adapter: typeof base.Adapter = exported('Adapter');
 export const ClusterAdapter: typeof base.ClusterAdapter = exported('ClusterAdapter');

@@ -7,12 +7,12 @@
  * sends nothing more.
  */
 
-import { sleep, systemClock } from '../../../base/time/clock.js';
-import { usageOf } from '../../shared/usage.js';
-import type { OpenedStore } from '../namespace.js';
-import type { Reader } from './reader.js';
-import type { Scope } from './scope.js';
-import type { Writer } from './writer.js';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
+import { usageOf } from '../../shared/usage.ts';
+import type { OpenedStore } from '../namespace.ts';
+import type { Reader } from './reader.ts';
+import type { Scope } from './scope.ts';
+import type { Writer } from './writer.ts';
 
 /** The fraction of the free space that the frames of all servers together may use. */
 const freeSpaceShare = 1 / 4;

@@ -13,13 +13,13 @@
  * (`Watchdog`), and limit the space that frames take (`FrameQuota`, `OrphanCleaner`).
  */
 import type { Adapter } from 'socket.io-adapter';
-import type { BasicStore } from '../../../api/store.js';
-import { checkOptions } from '../../../base/options/options.js';
-import { checkFramework } from '../framework-version.js';
-import { whenOpen } from '../namespace.js';
-import { type Namespace, StoreAdapter } from './adapter.js';
-import { Member } from './member.js';
-import { type SocketIoOptions, socketIoOptions } from './options.js';
+import type { BasicStore } from '../../../api/store.ts';
+import { checkOptions } from '../../../base/options/options.ts';
+import { checkFramework } from '../framework-version.ts';
+import { whenOpen } from '../namespace.ts';
+import { type Namespace, StoreAdapter } from './adapter.ts';
+import { Member } from './member.ts';
+import { type SocketIoOptions, socketIoOptions } from './options.ts';
 
 export type { SocketIoOptions };
 

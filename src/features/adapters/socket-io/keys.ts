@@ -7,10 +7,10 @@
  *     socket.io/NAMESPACE/v1/frame/ID/SERIAL   a frame: a batch of its messages, with a TTL
  */
 
-import type { CodecName } from '../../../api/codec.js';
-import type { Value } from '../../../api/store.js';
-import { plainBytesOf } from '../../../protocol/bytes.js';
-import { prefixOf } from '../namespace.js';
+import type { CodecName } from '../../../api/codec.ts';
+import type { Value } from '../../../api/store.ts';
+import { plainBytesOf } from '../../../protocol/bytes.ts';
+import { prefixOf } from '../namespace.ts';
 
 /** The value of a server's presence key, which reports its progress. */
 export interface ServerRecord {

@@ -10,23 +10,23 @@
  * keep their order across namespaces.
  */
 
-import { RaftError } from '../../../base/errors.js';
-import { unscoped } from '../../../base/runtime/scope.js';
-import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../../base/time/clock.js';
-import type { OpenedStore } from '../namespace.js';
-import { MessageType } from './base.js';
-import { FrameQuota } from './frame-quota.js';
-import { joinParts, partsOf } from './frames.js';
-import type { ParserOwner } from './messages.js';
-import { decodeFields, encodeMessage, type MessageFields, type MessageHeader } from './messages.js';
-import type { CheckedOptions } from './options.js';
-import { OrphanCleaner } from './orphan-cleaner.js';
-import { Presence } from './presence.js';
-import { Reader } from './reader.js';
-import { Request, type RequestHandler } from './request.js';
-import { Scope } from './scope.js';
-import { Watchdog } from './watchdog.js';
-import { Writer } from './writer.js';
+import { RaftError } from '../../../base/errors.ts';
+import { unscoped } from '../../../base/runtime/scope.ts';
+import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../../base/time/clock.ts';
+import type { OpenedStore } from '../namespace.ts';
+import { MessageType } from './base.ts';
+import { FrameQuota } from './frame-quota.ts';
+import { joinParts, partsOf } from './frames.ts';
+import type { ParserOwner } from './messages.ts';
+import { decodeFields, encodeMessage, type MessageFields, type MessageHeader } from './messages.ts';
+import type { CheckedOptions } from './options.ts';
+import { OrphanCleaner } from './orphan-cleaner.ts';
+import { Presence } from './presence.ts';
+import { Reader } from './reader.ts';
+import { Request, type RequestHandler } from './request.ts';
+import { Scope } from './scope.ts';
+import { Watchdog } from './watchdog.ts';
+import { Writer } from './writer.ts';
 
 /** The adapter of one socket.io namespace, which handles that namespace's incoming messages. */
 export interface Receiver {

@@ -7,10 +7,10 @@
  * what local clients do. Other payloads are included in the JSON.
  */
 
-import { RaftError } from '../../../base/errors.js';
-import { MessageType } from './base.js';
-import type { Part } from './frames.js';
-import type { Sealed } from './sealing.js';
+import { RaftError } from '../../../base/errors.ts';
+import { MessageType } from './base.ts';
+import type { Part } from './frames.ts';
+import type { Sealed } from './sealing.ts';
 
 /** The parts of a socket.io server that give access to its packet parser. */
 export interface ParserOwner {

@@ -1,5 +1,5 @@
 /** Declares and validates the options of `createAdapter`, balsa's adapter for socket.io. */
-import type { RaftError } from '../../../base/errors.js';
+import type { RaftError } from '../../../base/errors.ts';
 import {
   callback,
   type Filled,
@@ -7,8 +7,8 @@ import {
   type Option,
   type OptionTable,
   optional,
-} from '../../../base/options/options.js';
-import { namespaceOption } from '../namespace.js';
+} from '../../../base/options/options.ts';
+import { namespaceOption } from '../namespace.ts';
 
 /** The options of the socket.io adapter. */
 export interface SocketIoOptions {

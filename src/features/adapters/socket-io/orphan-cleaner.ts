@@ -5,10 +5,10 @@
  * server exits or dies first, this task deletes its frames once all remaining servers have read
  * them.
  */
-import { sleep, systemClock } from '../../../base/time/clock.js';
-import type { OpenedStore } from '../namespace.js';
-import type { Reader } from './reader.js';
-import type { Scope } from './scope.js';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
+import type { OpenedStore } from '../namespace.ts';
+import type { Reader } from './reader.ts';
+import type { Scope } from './scope.ts';
 
 /**
  * The delay before deleting, which gives servers that lost their leases in the same outage time to

@@ -8,12 +8,12 @@
  * If the server dies, the key expires with its lease. If the server hangs, another server deletes
  * the key (`watchdog.ts`).
  */
-import type { Lease } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { jsonToValue, type OpenedStore } from '../namespace.js';
-import type { ServerRecord } from './keys.js';
-import type { Reader } from './reader.js';
-import type { Scope } from './scope.js';
+import type { Lease } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { jsonToValue, type OpenedStore } from '../namespace.ts';
+import type { ServerRecord } from './keys.ts';
+import type { Reader } from './reader.ts';
+import type { Scope } from './scope.ts';
 
 /**
  * The TTL of the presence key's lease. It is shorter than the default `timeoutMs`, so that requests

@@ -8,13 +8,13 @@
  * numbers reveal duplicate frames, which are skipped, and missing ones, which are reported.
  */
 
-import type { Change, StoreEntry } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { sleep, systemClock } from '../../../base/time/clock.js';
-import { type OpenedStore, valueToJson } from '../namespace.js';
-import { Inbox } from './frames.js';
-import { type ServerRecord, valueToFrame } from './keys.js';
-import type { Scope } from './scope.js';
+import type { Change, StoreEntry } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
+import { type OpenedStore, valueToJson } from '../namespace.ts';
+import { Inbox } from './frames.ts';
+import { type ServerRecord, valueToFrame } from './keys.ts';
+import type { Scope } from './scope.ts';
 
 export interface Listener {
   /** Receives a complete message. `revision` is that of the frame with its last piece. */

@@ -7,9 +7,9 @@
  * respond (`start`). The request stops waiting for a server that leaves.
  */
 
-import { RaftError } from '../../../base/errors.js';
-import { MessageType } from './base.js';
-import type { MessageFields, MessageHeader } from './messages.js';
+import { RaftError } from '../../../base/errors.ts';
+import { MessageType } from './base.ts';
+import type { MessageFields, MessageHeader } from './messages.ts';
 
 export interface RequestHandler {
   /** Called with each server's response. */

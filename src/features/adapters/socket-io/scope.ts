@@ -8,11 +8,11 @@
  * - rate-limited error reports, to the user's `onError` or as process warnings.
  */
 import { setMaxListeners } from 'node:events';
-import { type ErrorCode, isRaftError, RaftError } from '../../../base/errors.js';
-import { ExponentialBackoff } from '../../../base/time/backoff.js';
-import { sleep, systemClock, throwLater } from '../../../base/time/clock.js';
-import { Keys } from './keys.js';
-import type { CheckedOptions } from './options.js';
+import { type ErrorCode, isRaftError, RaftError } from '../../../base/errors.ts';
+import { ExponentialBackoff } from '../../../base/time/backoff.ts';
+import { sleep, systemClock, throwLater } from '../../../base/time/clock.ts';
+import { Keys } from './keys.ts';
+import type { CheckedOptions } from './options.ts';
 
 const retryPausesMs = { min: 10, max: 1_000 };
 

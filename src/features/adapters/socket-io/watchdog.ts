@@ -12,12 +12,12 @@
  * The delay is counted in ticks, and each tick waits for its ping to be written. A server is
  * therefore not blamed for time during which this server or the store was stalled.
  */
-import { infoOf } from '../../../api/write-limits.js';
-import { sleep, systemClock } from '../../../base/time/clock.js';
-import type { OpenedStore } from '../namespace.js';
-import type { Reader, ServerState } from './reader.js';
-import type { Scope } from './scope.js';
-import type { Writer } from './writer.js';
+import { infoOf } from '../../../api/write-limits.ts';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
+import type { OpenedStore } from '../namespace.ts';
+import type { Reader, ServerState } from './reader.ts';
+import type { Scope } from './scope.ts';
+import type { Writer } from './writer.ts';
 
 const tickMs = 1_000;
 

@@ -9,13 +9,13 @@
  * The writer keeps its frames in the store until all servers have read them. It deletes the oldest
  * ones earlier if they exceed `keptBytesMax` or the store is low on space.
  */
-import { isRaftError, type RaftError } from '../../../base/errors.js';
-import { systemClock } from '../../../base/time/clock.js';
-import type { OpenedStore } from '../namespace.js';
-import { Outbox, pingFrame } from './frames.js';
-import { frameToValue } from './keys.js';
-import type { Reader } from './reader.js';
-import type { Scope } from './scope.js';
+import { isRaftError, type RaftError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import type { OpenedStore } from '../namespace.ts';
+import { Outbox, pingFrame } from './frames.ts';
+import { frameToValue } from './keys.ts';
+import type { Reader } from './reader.ts';
+import type { Scope } from './scope.ts';
 
 interface KeptFrame {
   readonly serial: number;

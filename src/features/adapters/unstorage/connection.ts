@@ -8,15 +8,15 @@
 
 // Import the package by name, so that this entry point does not bundle a second copy of balsa.
 import { openStore } from 'balsa';
-import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.js';
-import { optionError } from '../../../base/options/options.js';
-import { onAbort } from '../../../base/time/on-abort.js';
-import type { Entries } from '../entries/entries.js';
-import { Placement } from '../entries/placement.js';
-import { bindToCall, whenOpen } from '../namespace.js';
-import { type Item, Items } from './items.js';
-import type { CheckedOptions } from './options.js';
-import { ItemWatch, type Listener } from './watch.js';
+import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.ts';
+import { optionError } from '../../../base/options/options.ts';
+import { onAbort } from '../../../base/time/on-abort.ts';
+import type { Entries } from '../entries/entries.ts';
+import { Placement } from '../entries/placement.ts';
+import { bindToCall, whenOpen } from '../namespace.ts';
+import { type Item, Items } from './items.ts';
+import type { CheckedOptions } from './options.ts';
+import { ItemWatch, type Listener } from './watch.ts';
 
 export class Connection {
   readonly #open: () => Promise<Placement>;

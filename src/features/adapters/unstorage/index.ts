@@ -7,21 +7,21 @@
  * `ItemWatch` turns changes in the store into unstorage events.
  */
 
-import type { BasicStore } from '../../../api/store.js';
+import type { BasicStore } from '../../../api/store.ts';
 import {
   anyList,
   callback,
   checkOption,
   checkOptions,
   invalidValue,
-} from '../../../base/options/options.js';
-import { wallClockMs } from '../../../base/time/clock.js';
-import { AdapterCalls } from '../adapter-calls.js';
-import type { Entries } from '../entries/entries.js';
-import { writeInGroups } from '../namespace.js';
-import { Connection } from './connection.js';
-import { checkContent, contentOf, type Item, itemOf, type Write } from './items.js';
-import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
+} from '../../../base/options/options.ts';
+import { wallClockMs } from '../../../base/time/clock.ts';
+import { AdapterCalls } from '../adapter-calls.ts';
+import type { Entries } from '../entries/entries.ts';
+import { writeInGroups } from '../namespace.ts';
+import { Connection } from './connection.ts';
+import { checkContent, contentOf, type Item, itemOf, type Write } from './items.ts';
+import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.ts';
 
 export type { UnstorageOptions };
 

@@ -9,18 +9,18 @@
  */
 
 import { isAnyArrayBuffer } from 'node:util/types';
-import type { Value } from '../../../api/store.js';
-import { infoOf } from '../../../api/write-limits.js';
-import { describe, optionError } from '../../../base/options/options.js';
-import { wallClockMs } from '../../../base/time/clock.js';
-import { bufferOf, plainBytesOf } from '../../../protocol/bytes.js';
-import { valueTooLarge } from '../../../protocol/encoding/value-errors.js';
+import type { Value } from '../../../api/store.ts';
+import { infoOf } from '../../../api/write-limits.ts';
+import { describe, optionError } from '../../../base/options/options.ts';
+import { wallClockMs } from '../../../base/time/clock.ts';
+import { bufferOf, plainBytesOf } from '../../../protocol/bytes.ts';
+import { valueTooLarge } from '../../../protocol/encoding/value-errors.ts';
 import {
   type CacheNames,
   cacheNameOf,
   type PlainEntries,
   type WatchedKeys,
-} from '../entries/entries.js';
+} from '../entries/entries.ts';
 import {
   expiryAfter,
   isHashed,
@@ -30,7 +30,7 @@ import {
   readMany,
   storableKey,
   valueToJson,
-} from '../namespace.js';
+} from '../namespace.ts';
 
 /** A stored item. Times are in ms since 1970. */
 export interface Item {

@@ -1,5 +1,5 @@
 /** Declares and validates the options of `balsaDriver`, balsa's driver for unstorage. */
-import type { BasicStore } from '../../../api/store.js';
+import type { BasicStore } from '../../../api/store.ts';
 import {
   decimal,
   type Filled,
@@ -8,10 +8,10 @@ import {
   optional,
   protective,
   text,
-} from '../../../base/options/options.js';
-import type { OpenOptions } from '../../../open-store.js';
-import { type PlacementOptions, placementOptions } from '../entries/placement.js';
-import { type AdapterOptions, adapterOptions, type BoundOptions } from '../options.js';
+} from '../../../base/options/options.ts';
+import type { OpenOptions } from '../../../open-store.ts';
+import { type PlacementOptions, placementOptions } from '../entries/placement.ts';
+import { type AdapterOptions, adapterOptions, type BoundOptions } from '../options.ts';
 
 /** The options of the unstorage driver. `namespace` and either `store` or `dataDir` are required. */
 export interface UnstorageOptions extends AdapterOptions, BoundOptions {

@@ -6,11 +6,11 @@
  * and resumes. If the store no longer has the history needed to resume, the watch scans the current
  * keys instead, and compares them with the keys that it knew of.
  */
-import type { BasicStore, Value } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { sleep, systemClock, throwLater } from '../../../base/time/clock.js';
-import type { WatchedKeys } from '../entries/entries.js';
-import { isHashed } from '../namespace.js';
+import type { BasicStore, Value } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { sleep, systemClock, throwLater } from '../../../base/time/clock.ts';
+import type { WatchedKeys } from '../entries/entries.ts';
+import { isHashed } from '../namespace.ts';
 
 export type Listener = (event: 'update' | 'remove', key: string) => unknown;
 

@@ -19,12 +19,12 @@
  * bound forever. As a result, a pass can crash at any step, or run concurrently with another. Its
  * heartbeat only avoids duplicate work.
  */
-import { nowMs, startBackgroundTimer } from '../../shared/ambient.js';
-import type { CacheSpace } from '../format/space.js';
-import { type EvictionState, UsageCounters } from '../format/usage-counters.js';
-import { EvictionScan } from './eviction-scan.js';
-import type { KnownHeaders } from './known-headers.js';
-import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.js';
+import { nowMs, startBackgroundTimer } from '../../shared/ambient.ts';
+import type { CacheSpace } from '../format/space.ts';
+import { type EvictionState, UsageCounters } from '../format/usage-counters.ts';
+import { EvictionScan } from './eviction-scan.ts';
+import type { KnownHeaders } from './known-headers.ts';
+import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.ts';
 
 /**
  * Thresholds, as fractions of the capacity. A pass begins at `high`, so that writers still have

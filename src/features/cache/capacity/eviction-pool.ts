@@ -8,8 +8,8 @@
  * form a histogram of all ages, which gives the age threshold for a second scan if the pool was too
  * small.
  */
-import type { TagLink } from '../format/record.js';
-import { bytesOf, type RecordRef } from './records.js';
+import type { TagLink } from '../format/record.ts';
+import { bytesOf, type RecordRef } from './records.ts';
 
 export interface Candidate extends RecordRef {
   readonly tags: readonly TagLink[] | undefined;

@@ -15,11 +15,11 @@
  * Accesses and tag reference counts are kept in fixed-size hash tables that do not resolve
  * collisions. A collision only keeps a record longer, and the hash function differs in each epoch.
  */
-import { accessHashDigits, readBase36, shortHashOf } from '../format/keys.js';
-import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.js';
-import type { CacheSpace } from '../format/space.js';
-import { type Candidate, EvictionPool } from './eviction-pool.js';
-import type { KnownHeaders } from './known-headers.js';
+import { accessHashDigits, readBase36, shortHashOf } from '../format/keys.ts';
+import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
+import { type Candidate, EvictionPool } from './eviction-pool.ts';
+import type { KnownHeaders } from './known-headers.ts';
 import {
   bytesOf,
   chunkTokensOf,
@@ -27,7 +27,7 @@ import {
   type RecordRef,
   type ScannedRecord,
   splitIntoRequests,
-} from './records.js';
+} from './records.ts';
 
 /**
  * How many times more slowly an entry ages if 0, 1, or at least 2 access reports list it. This lets

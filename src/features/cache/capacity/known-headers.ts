@@ -10,8 +10,8 @@
  * A record may have been rewritten since the last pass. A remembered header is therefore used only
  * if the key still has the same revision, and every delete checks that revision again.
  */
-import { headerOf } from '../format/record.js';
-import type { CacheSpace } from '../format/space.js';
+import { headerOf } from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
 import {
   bytesOf,
   listedPagesOf,
@@ -19,7 +19,7 @@ import {
   type RecordVersion,
   type ScannedRecord,
   scannedOf,
-} from './records.js';
+} from './records.ts';
 
 /** Below this average size, reading all records is cheaper than looking up their headers. */
 const largeRecordBytes = 512;

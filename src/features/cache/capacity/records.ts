@@ -4,11 +4,11 @@
  * functions. Measuring a cache requires reading its values, because the store does not report the
  * size of a key.
  */
-import { byPage, type PagedEntries, withoutValues } from '../../../api/optional-access.js';
-import type { ReadRange, Store, StoreEntry } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { StoredRecord } from '../format/record.js';
-import { type CacheSpace, requestBytesOf } from '../format/space.js';
+import { byPage, type PagedEntries, withoutValues } from '../../../api/optional-access.ts';
+import type { ReadRange, Store, StoreEntry } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { StoredRecord } from '../format/record.ts';
+import { type CacheSpace, requestBytesOf } from '../format/space.ts';
 
 /** What eviction needs to know to delete a record and account for the freed space. */
 export interface RecordRef {

@@ -6,8 +6,8 @@
  * limit is in use, the other handles obey it if it is lower than their own. A new deployment can
  * therefore lower the limit while the old processes are still running.
  */
-import { nowMs } from '../../shared/ambient.js';
-import type { CacheState } from '../format/usage-counters.js';
+import { nowMs } from '../../shared/ambient.ts';
+import type { CacheState } from '../format/usage-counters.ts';
 
 /**
  * A stored limit stops restricting other handles once no handle with that limit has been active for

@@ -13,25 +13,25 @@
  * unused grants, including those of dead processes. Every commit that uses a grant must therefore
  * check its epoch.
  */
-import type { ExpiryOptions } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { nowMs } from '../../shared/ambient.js';
-import { type Usage, usageOf } from '../../shared/usage.js';
-import { checkConflicts, pause } from '../backoff.js';
-import { recordOf } from '../format/record.js';
-import type { CacheSpace } from '../format/space.js';
-import { type CacheState, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
-import { readConvertedCounters } from '../old-layout.js';
+import type { ExpiryOptions } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import { type Usage, usageOf } from '../../shared/usage.ts';
+import { checkConflicts, pause } from '../backoff.ts';
+import { recordOf } from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
+import { type CacheState, UsageCounters, usageCountersBytes } from '../format/usage-counters.ts';
+import { readConvertedCounters } from '../old-layout.ts';
 import {
   EvictionPass,
   evictionThresholdOf,
   heartbeatTimeoutMs,
   isEvictionRunning,
   watermarks,
-} from './eviction-pass.js';
-import { KnownHeaders } from './known-headers.js';
-import type { SizeLimit } from './size-limit.js';
-import { cacheShareOf } from './store-share.js';
+} from './eviction-pass.ts';
+import { KnownHeaders } from './known-headers.ts';
+import type { SizeLimit } from './size-limit.ts';
+import { cacheShareOf } from './store-share.ts';
 
 export interface SpaceAllocatorParts {
   readonly space: CacheSpace;

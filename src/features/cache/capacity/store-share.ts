@@ -6,15 +6,15 @@
  * ms while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
  * (`EvictionPass`) on each of them, including caches that this process never opened.
  */
-import type { Store } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { startBackgroundTimer } from '../../shared/ambient.js';
-import { type Usage, usageOf } from '../../shared/usage.js';
-import type { CacheSpace } from '../format/space.js';
-import { UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
-import { readConvertedCounters } from '../old-layout.js';
-import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
-import { EvictionPass, isEvictionRunning } from './eviction-pass.js';
+import type { Store } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { startBackgroundTimer } from '../../shared/ambient.ts';
+import { type Usage, usageOf } from '../../shared/usage.ts';
+import type { CacheSpace } from '../format/space.ts';
+import { UsageCounters, usageCountersBytes } from '../format/usage-counters.ts';
+import { readConvertedCounters } from '../old-layout.ts';
+import { cacheNamesFrom, countBytes, spaceOf } from '../overview.ts';
+import { EvictionPass, isEvictionRunning } from './eviction-pass.ts';
 
 interface CacheSize {
   readonly space: CacheSpace;

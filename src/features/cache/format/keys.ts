@@ -15,9 +15,9 @@
  */
 
 import { createHash } from 'node:crypto';
-import { reservedPrefixes } from '../../../protocol/reserved-keys.js';
-import { isWellFormed } from '../../../protocol/text.js';
-import { escapedName } from '../../shared/arguments.js';
+import { reservedPrefixes } from '../../../protocol/reserved-keys.ts';
+import { isWellFormed } from '../../../protocol/text.ts';
+import { escapedName } from '../../shared/arguments.ts';
 
 /** The prefix of every key of every cache, in any format version. */
 export const featurePrefix: string = reservedPrefixes.cache;

@@ -6,14 +6,14 @@
  * codec the store uses.
  */
 import { isUint8Array } from 'node:util/types';
-import type { Value } from '../../../api/store.js';
-import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
-import { bufferOf, unpooled } from '../../../protocol/bytes.js';
-import { customToJsonOf } from '../../../protocol/encoding/supported.js';
-import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
-import { isWellFormed } from '../../../protocol/text.js';
-import { checkBytes, decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.js';
-import { applyToJson } from '../../shared/to-json.js';
+import type { Value } from '../../../api/store.ts';
+import { isRaftError, tryOrUndefined } from '../../../base/errors.ts';
+import { bufferOf, unpooled } from '../../../protocol/bytes.ts';
+import { customToJsonOf } from '../../../protocol/encoding/supported.ts';
+import { checkValueSize } from '../../../protocol/encoding/value-errors.ts';
+import { isWellFormed } from '../../../protocol/text.ts';
+import { checkBytes, decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.ts';
+import { applyToJson } from '../../shared/to-json.ts';
 
 /**
  * How a payload is decoded:

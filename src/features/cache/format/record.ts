@@ -13,10 +13,10 @@
  * A record with a text payload is one string. With a binary payload it is the pair
  * `[header, bytes]`.
  */
-import { plainBytesOf } from '../../../protocol/bytes.js';
-import { nowMs } from '../../shared/ambient.js';
-import { readBase36, toBase36 } from './keys.js';
-import type { Payload, ValueKind } from './payload.js';
+import { plainBytesOf } from '../../../protocol/bytes.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import { readBase36, toBase36 } from './keys.ts';
+import type { Payload, ValueKind } from './payload.ts';
 
 export type StoredRecord = string | readonly [header: string, payload: Uint8Array];
 

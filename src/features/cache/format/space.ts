@@ -7,17 +7,17 @@
  * which count toward the cache's size limit.
  */
 
-import { type LateWrites, lateWritesOf } from '../../../api/late-writes.js';
-import type { Store, Value } from '../../../api/store.js';
-import { tryOrUndefined } from '../../../base/errors.js';
-import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.js';
-import { bufferOf } from '../../../protocol/bytes.js';
-import { TokenSource } from '../../shared/ambient.js';
-import type { StoreTraits } from '../../shared/traits.js';
-import type { CacheLimits } from '../limits.js';
-import { CacheKeys, featurePrefix, rootPrefix } from './keys.js';
-import type { Payload } from './payload.js';
-import type { Links, StoredRecord } from './record.js';
+import { type LateWrites, lateWritesOf } from '../../../api/late-writes.ts';
+import type { Store, Value } from '../../../api/store.ts';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.ts';
+import { bufferOf } from '../../../protocol/bytes.ts';
+import { TokenSource } from '../../shared/ambient.ts';
+import type { StoreTraits } from '../../shared/traits.ts';
+import type { CacheLimits } from '../limits.ts';
+import { CacheKeys, featurePrefix, rootPrefix } from './keys.ts';
+import type { Payload } from './payload.ts';
+import type { Links, StoredRecord } from './record.ts';
 
 /** A record and its revision, for a compare-and-set. A missing key has revision 0. */
 export interface Versioned {

@@ -17,9 +17,9 @@
  * All values except `state` have a fixed length, so a full store still accepts an eviction pass's
  * updates.
  */
-import type { Atomic, Store, StoreEntry } from '../../../api/store.js';
-import { readBase36, toBase36 } from './keys.js';
-import type { CacheSpace } from './space.js';
+import type { Atomic, Store, StoreEntry } from '../../../api/store.ts';
+import { readBase36, toBase36 } from './keys.ts';
+import type { CacheSpace } from './space.ts';
 
 /**
  * The fields of the `state` key, in stored order. `bytes`, `clock`, `evicted`, `nextPage` and

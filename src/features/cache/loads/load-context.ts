@@ -12,13 +12,13 @@
  * Inside `withLock`, an error of the store is private, because the caller's lock may be its cause.
  */
 
-import { type Activity, enclosing, type Load } from '../../../api/call-context.js';
-import type { Value } from '../../../api/store.js';
-import { isSameStore } from '../../../api/store-info.js';
-import type { TransactionRun } from '../../../api/transactions/run.js';
-import { describe, optionError } from '../../../base/options/options.js';
-import { activitiesIn, Scope } from '../../../base/runtime/scope.js';
-import type { CacheSpace } from '../format/space.js';
+import { type Activity, enclosing, type Load } from '../../../api/call-context.ts';
+import type { Value } from '../../../api/store.ts';
+import { isSameStore } from '../../../api/store-info.ts';
+import type { TransactionRun } from '../../../api/transactions/run.ts';
+import { describe, optionError } from '../../../base/options/options.ts';
+import { activitiesIn, Scope } from '../../../base/runtime/scope.ts';
+import type { CacheSpace } from '../format/space.ts';
 
 interface LoadOutcome {
   readonly value: Value;

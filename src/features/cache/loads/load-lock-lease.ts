@@ -7,9 +7,9 @@
  * locks of a handle share one reference-counted lease, which is opened on demand and closed after a
  * second without use.
  */
-import type { Lease } from '../../../api/store.js';
-import { type Cancel, startBackgroundTimer } from '../../shared/ambient.js';
-import type { CacheSpace } from '../format/space.js';
+import type { Lease } from '../../../api/store.ts';
+import { type Cancel, startBackgroundTimer } from '../../shared/ambient.ts';
+import type { CacheSpace } from '../format/space.ts';
 
 /** One load lock's reference to the shared lease. */
 export interface LeaseUse {

@@ -11,16 +11,16 @@
  * tag tokens (the versions of its tags). A delete, overwrite or invalidation during the load thus
  * keeps the value from being served.
  */
-import { outcomeClaimedBy } from '../../../api/write-outcome.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { SizeLimit } from '../capacity/size-limit.js';
-import type { SpaceAllocator } from '../capacity/space-allocator.js';
-import { tagPath } from '../format/keys.js';
-import type { Packed } from '../format/payload.js';
-import { headerOf, isLoadLock, type TagLink } from '../format/record.js';
-import type { CacheSpace } from '../format/space.js';
-import { type CheckedEntry, tagsMax } from '../options.js';
-import type { LoadLock, Miss } from '../reader.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { SizeLimit } from '../capacity/size-limit.ts';
+import type { SpaceAllocator } from '../capacity/space-allocator.ts';
+import { tagPath } from '../format/keys.ts';
+import type { Packed } from '../format/payload.ts';
+import { headerOf, isLoadLock, type TagLink } from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
+import { type CheckedEntry, tagsMax } from '../options.ts';
+import type { LoadLock, Miss } from '../reader.ts';
 import {
   type Condition,
   entryBytesMaxOf,
@@ -30,9 +30,9 @@ import {
   type Step,
   tagSteps,
   valueSteps,
-} from '../writes/steps.js';
-import type { WriteResult, Writer } from '../writes/writer.js';
-import { type LeaseUse, LoadLockLease } from './load-lock-lease.js';
+} from '../writes/steps.ts';
+import type { WriteResult, Writer } from '../writes/writer.ts';
+import { type LeaseUse, LoadLockLease } from './load-lock-lease.ts';
 
 /** The entry that a load is meant to produce: its key, TTL and tags. */
 export interface LoadTarget extends CheckedEntry {

@@ -21,22 +21,22 @@
  */
 
 import assert from 'node:assert';
-import type { Value } from '../../../api/store.js';
-import { pause } from '../backoff.js';
-import { copyOf, type Packed } from '../format/payload.js';
-import type { CheckedCache } from '../options.js';
-import type { ReadLog } from '../read-log.js';
-import type { LoadLock, LookupResult, Miss, Reader } from '../reader.js';
-import type { LoadContext } from './load-context.js';
+import type { Value } from '../../../api/store.ts';
+import { pause } from '../backoff.ts';
+import { copyOf, type Packed } from '../format/payload.ts';
+import type { CheckedCache } from '../options.ts';
+import type { ReadLog } from '../read-log.ts';
+import type { LoadLock, LookupResult, Miss, Reader } from '../reader.ts';
+import type { LoadContext } from './load-context.ts';
 import {
   type HeldLoadLock,
   type LoadLockParts,
   type LoadLockResult,
   LoadLocks,
   type LoadTarget,
-} from './load-locks.js';
-import { StoreWaits } from './store-waits.js';
-import { Timeouts } from './timeouts.js';
+} from './load-locks.ts';
+import { StoreWaits } from './store-waits.ts';
+import { Timeouts } from './timeouts.ts';
 
 /** One call of `getOrLoad`. */
 export interface LoadRequest extends LoadTarget {

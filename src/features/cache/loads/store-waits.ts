@@ -7,9 +7,9 @@
  * the write queue of this cache handle (the result of one `openCache` call) is making fast
  * progress, because the delay is then due to a local backlog.
  */
-import { type FailedOutcome, RaftError } from '../../../base/errors.js';
-import type { Writer } from '../writes/writer.js';
-import { Timeouts } from './timeouts.js';
+import { type FailedOutcome, RaftError } from '../../../base/errors.ts';
+import type { Writer } from '../writes/writer.ts';
+import { Timeouts } from './timeouts.ts';
 
 /**
  * If the writer completes at least this many calls in one period, the store is not slow and the

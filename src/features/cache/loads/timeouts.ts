@@ -6,7 +6,7 @@
  * in ticks rather than by the clock, so a blocked event loop does not expire waits whose responses
  * have already arrived.
  */
-import { startBackgroundTimer } from '../../shared/ambient.js';
+import { startBackgroundTimer } from '../../shared/ambient.ts';
 
 /** A pending timeout. Waits form a circular doubly linked list, with the oldest after the head. */
 export interface Wait {

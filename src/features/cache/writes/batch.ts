@@ -14,12 +14,12 @@
  * new epoch, which cancels earlier reservations.
  */
 import assert from 'node:assert';
-import type { Atomic } from '../../../api/store.js';
-import { isEvictionRunning } from '../capacity/eviction-pass.js';
-import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
-import { type CacheSpace, requestBytesOf } from '../format/space.js';
-import { UsageCounters } from '../format/usage-counters.js';
-import type { Step } from './steps.js';
+import type { Atomic } from '../../../api/store.ts';
+import { isEvictionRunning } from '../capacity/eviction-pass.ts';
+import { payloadOf, recordOf, type StoredRecord } from '../format/record.ts';
+import { type CacheSpace, requestBytesOf } from '../format/space.ts';
+import { UsageCounters } from '../format/usage-counters.ts';
+import type { Step } from './steps.ts';
 
 /** The steps of one cache call, with its progress and results. */
 export interface Task {

@@ -9,9 +9,9 @@
  * load.
  */
 
-import type { ExpiryOptions } from '../../../api/store.js';
-import { nowMs } from '../../shared/ambient.js';
-import type { Packed } from '../format/payload.js';
+import type { ExpiryOptions } from '../../../api/store.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import type { Packed } from '../format/payload.ts';
 import {
   headerBytes,
   type Links,
@@ -19,8 +19,8 @@ import {
   recordOf,
   type StoredRecord,
   type TagLink,
-} from '../format/record.js';
-import type { CacheSpace } from '../format/space.js';
+} from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
 
 /** Decides whether a step may be applied, given the current record at its key. */
 export type Condition = (record: StoredRecord | undefined) => boolean;

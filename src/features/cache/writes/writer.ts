@@ -16,15 +16,15 @@
  */
 
 import assert from 'node:assert';
-import { failureOf } from '../../../api/write-outcome.js';
-import { isRaftError } from '../../../base/errors.js';
-import { allSettled } from '../../../base/runtime/promises.js';
-import { backOff, overloadedError } from '../backoff.js';
-import type { SpaceAllocator } from '../capacity/space-allocator.js';
-import { linksOf } from '../format/record.js';
-import type { CacheSpace } from '../format/space.js';
-import { Batch, type Task } from './batch.js';
-import { removeStep, type Step } from './steps.js';
+import { failureOf } from '../../../api/write-outcome.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { allSettled } from '../../../base/runtime/promises.ts';
+import { backOff, overloadedError } from '../backoff.ts';
+import type { SpaceAllocator } from '../capacity/space-allocator.ts';
+import { linksOf } from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
+import { Batch, type Task } from './batch.ts';
+import { removeStep, type Step } from './steps.ts';
 
 export type WriteResult = Pick<Task, 'hasFailedCondition' | 'replaced'> & {
   /**

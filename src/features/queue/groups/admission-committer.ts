@@ -8,11 +8,11 @@
  * or once workers have taken most of the admitted jobs.
  */
 
-import { nowMs } from '../../shared/ambient.js';
-import { commitAll, isStoreFull, noReserve } from '../changes.js';
-import type { JobStore } from '../job-store.js';
-import { groupIn } from '../keys.js';
-import type { Change } from '../writer.js';
+import { nowMs } from '../../shared/ambient.ts';
+import { commitAll, isStoreFull, noReserve } from '../changes.ts';
+import type { JobStore } from '../job-store.ts';
+import { groupIn } from '../keys.ts';
+import type { Change } from '../writer.ts';
 
 /** In a full store, a job is admitted only if it would be among this many first waiting jobs. */
 const frontJobs = 64;

@@ -9,8 +9,8 @@
  * from its own commits, and a wrong guess costs only a failed commit or a delay.
  */
 
-import type { MaintenanceScope } from '../maintenance/scope.js';
-import type { AdmissionResult } from './admission-committer.js';
+import type { MaintenanceScope } from '../maintenance/scope.ts';
+import type { AdmissionResult } from './admission-committer.ts';
 
 /**
  * How long a standby worker waits for the leader to make progress before taking over. A step can

@@ -23,21 +23,21 @@
  * - `grace.ts` frees a group after a cancellation.
  */
 
-import { assert } from '../../../raft/assert.js';
-import { commitAll, moved, movedAsIs } from '../changes.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { groupIn } from '../keys.js';
-import type { MaintenanceScope } from '../maintenance/scope.js';
-import type { Successors } from '../maintenance/successors.js';
-import { isRetried } from '../records.js';
-import { Task } from '../worker/task.js';
-import type { Change } from '../writer.js';
+import { assert } from '../../../raft/assert.ts';
+import { commitAll, moved, movedAsIs } from '../changes.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { groupIn } from '../keys.ts';
+import type { MaintenanceScope } from '../maintenance/scope.ts';
+import type { Successors } from '../maintenance/successors.ts';
+import { isRetried } from '../records.ts';
+import { Task } from '../worker/task.ts';
+import type { Change } from '../writer.ts';
 import {
   AdmissionCommitter,
   type AdmissionResult,
   fullStoreDelayMs,
-} from './admission-committer.js';
-import { AdmissionLeadership } from './admission-leadership.js';
+} from './admission-committer.ts';
+import { AdmissionLeadership } from './admission-leadership.ts';
 import {
   deleteMarkers,
   deleteMarkersInLastBatch,
@@ -45,10 +45,10 @@ import {
   type MarkerPage,
   nextEndAfter,
   readMarkers,
-} from './change-markers.js';
-import { Fairness } from './fairness.js';
-import { firstBlockedPathOf, headsOf, isDisplaced } from './group-queue.js';
-import { raiseHints, topPriorityOf } from './hints.js';
+} from './change-markers.ts';
+import { Fairness } from './fairness.ts';
+import { firstBlockedPathOf, headsOf, isDisplaced } from './group-queue.ts';
+import { raiseHints, topPriorityOf } from './hints.ts';
 
 export class Admission {
   readonly task: Task;

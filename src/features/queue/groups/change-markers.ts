@@ -11,9 +11,9 @@
  * then, the commit that frees the group writes a new marker.
  */
 
-import { type Batch, reserve } from '../changes.js';
-import type { JobStore } from '../job-store.js';
-import { markerPath, markerSeparators } from '../keys.js';
+import { type Batch, reserve } from '../changes.ts';
+import type { JobStore } from '../job-store.ts';
+import { markerPath, markerSeparators } from '../keys.ts';
 
 /** One page of change markers, with the groups that they list. */
 export interface MarkerPage {

@@ -14,10 +14,10 @@
  *
  * A follower's path is `waiting/ORDER~/RANK`, which sorts just after the rank ORDER.
  */
-import { moved, movedAsIs } from '../changes.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { locationOf, priorityIn, priorityPart, sortable } from '../keys.js';
-import type { Change, Target } from '../writer.js';
+import { moved, movedAsIs } from '../changes.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { locationOf, priorityIn, priorityPart, sortable } from '../keys.ts';
+import type { Change, Target } from '../writer.ts';
 
 export class Fairness {
   readonly #jobStore: JobStore;

@@ -7,14 +7,14 @@
  * may be dead or frozen, every worker also starts a timer, and frees the group once the grace
  * period is over.
  */
-import type { Change as KeyChange } from '../../../api/store.js';
-import { type Cancel, startRealTimer } from '../../shared/ambient.js';
-import { reserve } from '../changes.js';
-import type { Check, JobStore } from '../job-store.js';
-import { groupIn, stoppingPath } from '../keys.js';
-import type { MaintenanceScope } from '../maintenance/scope.js';
-import { retryUntilDone } from '../worker/task.js';
-import { holdsGroup, JobWriter } from '../writer.js';
+import type { Change as KeyChange } from '../../../api/store.ts';
+import { type Cancel, startRealTimer } from '../../shared/ambient.ts';
+import { reserve } from '../changes.ts';
+import type { Check, JobStore } from '../job-store.ts';
+import { groupIn, stoppingPath } from '../keys.ts';
+import type { MaintenanceScope } from '../maintenance/scope.ts';
+import { retryUntilDone } from '../worker/task.ts';
+import { holdsGroup, JobWriter } from '../writer.ts';
 
 /** How long a group waits for a handler whose job was cancelled or timed out. */
 export const groupGraceMs = 5_000;

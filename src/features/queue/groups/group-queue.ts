@@ -15,12 +15,12 @@
  *
  * Invariant: the key `busy/GROUP` exists unless the group is free.
  */
-import { nowMs } from '../../shared/ambient.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { blockedPathOf, groupIn, locationOf, successorSection } from '../keys.js';
-import type { Successors } from '../maintenance/successors.js';
-import { hasBegun, isRetried } from '../records.js';
-import { keepsId } from '../succession.js';
+import { nowMs } from '../../shared/ambient.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { blockedPathOf, groupIn, locationOf, successorSection } from '../keys.ts';
+import type { Successors } from '../maintenance/successors.ts';
+import { hasBegun, isRetried } from '../records.ts';
+import { keepsId } from '../succession.ts';
 
 /**
  * Returns the first job of each of these groups. A group is left out if its queue is empty or

@@ -17,13 +17,13 @@
  * until then a job with a lower priority may start first.
  */
 
-import { optionalRead, optionalWrite } from '../../../api/optional-access.js';
-import type { Transaction, Value } from '../../../api/store.js';
-import { failureOf } from '../../../api/write-outcome.js';
-import { reserve } from '../changes.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { fencePath, priorityIn, priorityMax } from '../keys.js';
-import type { Change } from '../writer.js';
+import { optionalRead, optionalWrite } from '../../../api/optional-access.ts';
+import type { Transaction, Value } from '../../../api/store.ts';
+import { failureOf } from '../../../api/write-outcome.ts';
+import { reserve } from '../changes.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { fencePath, priorityIn, priorityMax } from '../keys.ts';
+import type { Change } from '../writer.ts';
 
 export interface Hints {
   /** An upper bound on the priority of the jobs in groups. */

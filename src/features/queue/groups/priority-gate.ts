@@ -27,18 +27,18 @@
  *   exited.
  */
 
-import { pause } from '../../shared/ambient.js';
-import type { StoredJob } from '../job-store.js';
-import { groupIn, locationOf, priorityIn, priorityPart } from '../keys.js';
-import type { MaintenanceScope } from '../maintenance/scope.js';
-import type { Successors } from '../maintenance/successors.js';
-import type { Slots } from '../worker/slots.js';
-import { type Change, keepsGroup } from '../writer.js';
-import { freeGroupsAmong } from './admission.js';
-import { readMarkers } from './change-markers.js';
-import { freeGroupIfUnheld, readStopping, type StoppingGroup } from './grace.js';
-import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './group-queue.js';
-import { type Hints, noHints, readHints } from './hints.js';
+import { pause } from '../../shared/ambient.ts';
+import type { StoredJob } from '../job-store.ts';
+import { groupIn, locationOf, priorityIn, priorityPart } from '../keys.ts';
+import type { MaintenanceScope } from '../maintenance/scope.ts';
+import type { Successors } from '../maintenance/successors.ts';
+import type { Slots } from '../worker/slots.ts';
+import { type Change, keepsGroup } from '../writer.ts';
+import { freeGroupsAmong } from './admission.ts';
+import { readMarkers } from './change-markers.ts';
+import { freeGroupIfUnheld, readStopping, type StoppingGroup } from './grace.ts';
+import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './group-queue.ts';
+import { type Hints, noHints, readHints } from './hints.ts';
 
 export interface PriorityGateParts extends MaintenanceScope {
   readonly successors: Successors;

@@ -17,29 +17,29 @@
  * (`worker/rotation.ts`).
  */
 
-import type { Change as KeyChange } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { allSettled } from '../../../base/runtime/promises.js';
-import { nowMs } from '../../shared/ambient.js';
-import { commitAll, dueStateOf, movedAsIs } from '../changes.js';
-import { isDelta } from '../counters.js';
-import { Admission } from '../groups/admission.js';
-import { GracePeriods } from '../groups/grace.js';
-import { raiseHintsFor } from '../groups/hints.js';
-import type { PriorityGate } from '../groups/priority-gate.js';
-import * as keys from '../keys.js';
-import { repairGroups } from '../old-layout.js';
-import { totalSlotsOf } from '../rules.js';
-import { currentRevision } from '../simulation-hooks.js';
-import type { ClaimLoop } from '../worker/claim-loop.js';
-import type { EmitEvent } from '../worker/outcome.js';
-import { rotationStepMs } from '../worker/rotation.js';
-import { retryUntilDone, Task } from '../worker/task.js';
-import { Recovery } from './recovery.js';
-import { ScheduleTimer } from './schedule-timer.js';
-import type { MaintenanceScope } from './scope.js';
-import type { Successors } from './successors.js';
-import { type FailedJobLimits, Trimming } from './trimming.js';
+import type { Change as KeyChange } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { allSettled } from '../../../base/runtime/promises.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import { commitAll, dueStateOf, movedAsIs } from '../changes.ts';
+import { isDelta } from '../counters.ts';
+import { Admission } from '../groups/admission.ts';
+import { GracePeriods } from '../groups/grace.ts';
+import { raiseHintsFor } from '../groups/hints.ts';
+import type { PriorityGate } from '../groups/priority-gate.ts';
+import * as keys from '../keys.ts';
+import { repairGroups } from '../old-layout.ts';
+import { totalSlotsOf } from '../rules.ts';
+import { currentRevision } from '../simulation-hooks.ts';
+import type { ClaimLoop } from '../worker/claim-loop.ts';
+import type { EmitEvent } from '../worker/outcome.ts';
+import { rotationStepMs } from '../worker/rotation.ts';
+import { retryUntilDone, Task } from '../worker/task.ts';
+import { Recovery } from './recovery.ts';
+import { ScheduleTimer } from './schedule-timer.ts';
+import type { MaintenanceScope } from './scope.ts';
+import type { Successors } from './successors.ts';
+import { type FailedJobLimits, Trimming } from './trimming.ts';
 
 export interface MaintenanceParts extends MaintenanceScope {
   readonly claimLoop: ClaimLoop;

@@ -11,7 +11,7 @@
  * (`Rotation`).
  */
 
-import { outcomeClaimedBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
 import {
   afterWorkerLoss,
   checkSuccessors,
@@ -19,18 +19,18 @@ import {
   growsPermanently,
   isStoreFull,
   workerLostError,
-} from '../changes.js';
-import { stateOf } from '../job-info.js';
-import type { StoredJob } from '../job-store.js';
-import { locationOf } from '../keys.js';
-import { jobLostError } from '../records.js';
-import { totalSlotsOf } from '../rules.js';
-import { fullStoreError } from '../worker/full-store.js';
-import { lostJob } from '../worker/job.js';
-import type { EmitEvent } from '../worker/outcome.js';
-import { fullStoreRetryMs, Task } from '../worker/task.js';
-import type { Change } from '../writer.js';
-import type { MaintenanceScope } from './scope.js';
+} from '../changes.ts';
+import { stateOf } from '../job-info.ts';
+import type { StoredJob } from '../job-store.ts';
+import { locationOf } from '../keys.ts';
+import { jobLostError } from '../records.ts';
+import { totalSlotsOf } from '../rules.ts';
+import { fullStoreError } from '../worker/full-store.ts';
+import { lostJob } from '../worker/job.ts';
+import type { EmitEvent } from '../worker/outcome.ts';
+import { fullStoreRetryMs, Task } from '../worker/task.ts';
+import type { Change } from '../writer.ts';
+import type { MaintenanceScope } from './scope.ts';
 
 export class Recovery {
   readonly task: Task;

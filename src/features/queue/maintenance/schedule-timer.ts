@@ -7,12 +7,12 @@
  * succeeds.
  */
 
-import type { Change as KeyChange } from '../../../api/store.js';
-import { nowMs } from '../../shared/ambient.js';
-import { fireSchedules, readSchedules, scheduleOf } from '../schedules.js';
-import { rotationStepMs } from '../worker/rotation.js';
-import { Task } from '../worker/task.js';
-import type { MaintenanceScope } from './scope.js';
+import type { Change as KeyChange } from '../../../api/store.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import { fireSchedules, readSchedules, scheduleOf } from '../schedules.ts';
+import { rotationStepMs } from '../worker/rotation.ts';
+import { Task } from '../worker/task.ts';
+import type { MaintenanceScope } from './scope.ts';
 
 export class ScheduleTimer {
   readonly task: Task;

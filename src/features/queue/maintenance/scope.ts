@@ -3,10 +3,10 @@
  * as one lease of the worker. Maintenance is the worker's background work, such as recovering the
  * jobs of dead workers and firing schedules.
  */
-import type { Adder } from '../adder.js';
-import type { JobStore } from '../job-store.js';
-import type { Presence } from '../worker/presence.js';
-import type { Rotation } from '../worker/rotation.js';
+import type { Adder } from '../adder.ts';
+import type { JobStore } from '../job-store.ts';
+import type { Presence } from '../worker/presence.ts';
+import type { Rotation } from '../worker/rotation.ts';
 
 export interface MaintenanceScope {
   /** Reads the queue's keys. */

@@ -10,18 +10,18 @@
  * nothing for the feature. Instead, each worker tracks the `meta/next/` keys through its watch, and
  * checks an id whenever its job may have finished.
  */
-import type { Change as KeyChange } from '../../../api/store.js';
-import { allSettled } from '../../../base/runtime/promises.js';
-import { nowMs } from '../../shared/ambient.js';
-import { moved } from '../changes.js';
-import { type Edit, edit, type JobsWithId, removalsOf } from '../edits.js';
-import type { StoredJob } from '../job-store.js';
-import { groupIn, successorPath } from '../keys.js';
-import { without } from '../records.js';
-import { keepsId } from '../succession.js';
-import { Task } from '../worker/task.js';
-import { initialStateOf } from '../writer.js';
-import type { MaintenanceScope } from './scope.js';
+import type { Change as KeyChange } from '../../../api/store.ts';
+import { allSettled } from '../../../base/runtime/promises.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import { moved } from '../changes.ts';
+import { type Edit, edit, type JobsWithId, removalsOf } from '../edits.ts';
+import type { StoredJob } from '../job-store.ts';
+import { groupIn, successorPath } from '../keys.ts';
+import { without } from '../records.ts';
+import { keepsId } from '../succession.ts';
+import { Task } from '../worker/task.ts';
+import { initialStateOf } from '../writer.ts';
+import type { MaintenanceScope } from './scope.ts';
 
 export class Successors {
   /** The watch has reported all successors up to this revision. */

@@ -6,11 +6,11 @@
  * the oldest job expires.
  */
 
-import { nowMs } from '../../shared/ambient.js';
-import { trimFailed } from '../changes.js';
-import { locationOf, timeIn } from '../keys.js';
-import { Task } from '../worker/task.js';
-import type { MaintenanceScope } from './scope.js';
+import { nowMs } from '../../shared/ambient.ts';
+import { trimFailed } from '../changes.ts';
+import { locationOf, timeIn } from '../keys.ts';
+import { Task } from '../worker/task.ts';
+import type { MaintenanceScope } from './scope.ts';
 
 export interface FailedJobLimits {
   readonly failedMax?: number | undefined;

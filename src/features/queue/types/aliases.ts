@@ -1,10 +1,10 @@
 /** Deprecated aliases of the job queue's public types, kept for compatibility with 0.7.0. */
-import type { Value } from '../../../api/store.js';
-import type { Job, JobHandler } from './job.js';
-import type { QueueMetrics } from './metrics.js';
-import type { Queue } from './queue.js';
-import type { RemoveOptions } from './stored-job.js';
-import type { Worker, WorkerEvents } from './worker.js';
+import type { Value } from '../../../api/store.ts';
+import type { Job, JobHandler } from './job.ts';
+import type { QueueMetrics } from './metrics.ts';
+import type { Queue } from './queue.ts';
+import type { RemoveOptions } from './stored-job.ts';
+import type { Worker, WorkerEvents } from './worker.ts';
 
 /** @deprecated Use `Queue`, which is the same type. */
 export type BalsaQueue<T = Value, R = unknown> = Queue<T, R>;

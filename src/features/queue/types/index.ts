@@ -2,12 +2,12 @@
  * The public types of the job queue (`balsa/queue`), in one file per concept. The user guide is
  * docs/guide/queues.md.
  */
-export type * from './aliases.js';
-export type * from './call-options.js';
-export type * from './job.js';
-export type * from './metrics.js';
-export type * from './new-job.js';
-export type * from './queue.js';
-export type * from './schedule.js';
-export type * from './stored-job.js';
-export type * from './worker.js';
+export type * from './aliases.ts';
+export type * from './call-options.ts';
+export type * from './job.ts';
+export type * from './metrics.ts';
+export type * from './new-job.ts';
+export type * from './queue.ts';
+export type * from './schedule.ts';
+export type * from './stored-job.ts';
+export type * from './worker.ts';

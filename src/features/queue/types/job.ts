@@ -1,6 +1,6 @@
 /** The public types of a job handler, and of the running job that it receives. */
-import type { Transaction, Value } from '../../../api/store.js';
-import type { QueueCallOptions } from './call-options.js';
+import type { Transaction, Value } from '../../../api/store.ts';
+import type { QueueCallOptions } from './call-options.ts';
 
 /** One attempt at a job, as passed to a worker's handler. */
 export interface Job<T = Value> {

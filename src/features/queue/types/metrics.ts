@@ -1,5 +1,5 @@
 /** The public types of a job queue's counts and metrics. */
-import type { JobState } from './stored-job.js';
+import type { JobState } from './stored-job.ts';
 
 /** How many jobs a queue has in each state. */
 export type JobCounts = Readonly<Record<JobState, number>>;

@@ -1,6 +1,6 @@
 /** The public types for adding jobs to a queue. */
-import type { Transaction } from '../../../api/store.js';
-import type { AddCallOptions } from './call-options.js';
+import type { Transaction } from '../../../api/store.ts';
+import type { AddCallOptions } from './call-options.ts';
 
 /** Options that control how a job is run. */
 export interface JobOptions {

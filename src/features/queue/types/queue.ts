@@ -1,10 +1,10 @@
 /** The public `Queue` interface, with the settings that apply to a whole queue. */
-import type { Value } from '../../../api/store.js';
-import type { QueueCallOptions } from './call-options.js';
-import type { JobHandler } from './job.js';
-import type { JobCounts, QueueMetrics } from './metrics.js';
-import type { AddManyOptions, AddOptions, AddResult } from './new-job.js';
-import type { ScheduleInfo, ScheduleOptions } from './schedule.js';
+import type { Value } from '../../../api/store.ts';
+import type { QueueCallOptions } from './call-options.ts';
+import type { JobHandler } from './job.ts';
+import type { JobCounts, QueueMetrics } from './metrics.ts';
+import type { AddManyOptions, AddOptions, AddResult } from './new-job.ts';
+import type { ScheduleInfo, ScheduleOptions } from './schedule.ts';
 import type {
   JobChangeOptions,
   JobInfo,
@@ -12,8 +12,8 @@ import type {
   JobState,
   PageOptions,
   RemoveOptions,
-} from './stored-job.js';
-import type { Worker, WorkOptions } from './worker.js';
+} from './stored-job.ts';
+import type { Worker, WorkOptions } from './worker.ts';
 
 /** The options of `openQueue`. */
 export interface QueueOptions {

@@ -1,7 +1,7 @@
 /** The public types of a job queue's cron schedules. */
-import type { Value } from '../../../api/store.js';
-import type { AddCallOptions } from './call-options.js';
-import type { JobOptions } from './new-job.js';
+import type { Value } from '../../../api/store.ts';
+import type { AddCallOptions } from './call-options.ts';
+import type { JobOptions } from './new-job.ts';
 
 /** The options of `queue.schedule`, including the options of the jobs that the schedule adds. */
 export interface ScheduleOptions<T = Value> extends JobOptions, AddCallOptions {

@@ -1,6 +1,6 @@
 /** The public types for reading, retrying and removing the stored jobs of a queue. */
-import type { Transaction, Value } from '../../../api/store.js';
-import type { QueueCallOptions } from './call-options.js';
+import type { Transaction, Value } from '../../../api/store.ts';
+import type { QueueCallOptions } from './call-options.ts';
 
 /**
  * The state of a job that has not completed: `waiting` for a worker, `delayed` until a later time,

@@ -1,7 +1,7 @@
 /** The public types of a job queue worker: its options, events and methods. */
-import type { Value } from '../../../api/store.js';
-import type { Job } from './job.js';
-import type { JobState } from './stored-job.js';
+import type { Value } from '../../../api/store.ts';
+import type { Job } from './job.ts';
+import type { JobState } from './stored-job.ts';
 
 /** The options of `queue.work`, which starts a worker. */
 export interface WorkOptions {

@@ -16,23 +16,23 @@
  *     over       the outcome is decided, and whatever the handler still does is ignored
  */
 
-import { refuseInTransaction } from '../../../api/call-context.js';
-import type { Value } from '../../../api/store.js';
-import { RaftError } from '../../../base/errors.js';
-import { checkOption, optionError } from '../../../base/options/options.js';
-import { currentScope, unscoped } from '../../../base/runtime/scope.js';
-import { assert } from '../../../raft/assert.js';
-import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.js';
-import { moved, reserve } from '../changes.js';
-import { groupGraceMs } from '../groups/grace.js';
-import type { StoredJob } from '../job-store.js';
-import { snoozeOption } from '../options.js';
-import { type JobRecord, without } from '../records.js';
-import { type AttemptEnding, recordAttemptEnd, recordAttemptStart } from '../simulation-hooks.js';
-import type { JobHandler } from '../types/index.js';
-import { type FinishCall, type FinishOwner, FinishTransaction } from './finish.js';
-import type { IsolatedAttempt } from './isolation.js';
-import { type FinishCode, type JobControls, RunningJob } from './job.js';
+import { refuseInTransaction } from '../../../api/call-context.ts';
+import type { Value } from '../../../api/store.ts';
+import { RaftError } from '../../../base/errors.ts';
+import { checkOption, optionError } from '../../../base/options/options.ts';
+import { currentScope, unscoped } from '../../../base/runtime/scope.ts';
+import { assert } from '../../../raft/assert.ts';
+import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.ts';
+import { moved, reserve } from '../changes.ts';
+import { groupGraceMs } from '../groups/grace.ts';
+import type { StoredJob } from '../job-store.ts';
+import { snoozeOption } from '../options.ts';
+import { type JobRecord, without } from '../records.ts';
+import { type AttemptEnding, recordAttemptEnd, recordAttemptStart } from '../simulation-hooks.ts';
+import type { JobHandler } from '../types/index.ts';
+import { type FinishCall, type FinishOwner, FinishTransaction } from './finish.ts';
+import type { IsolatedAttempt } from './isolation.ts';
+import { type FinishCode, type JobControls, RunningJob } from './job.ts';
 import {
   completedOutcome,
   type EndedAttempt,
@@ -44,9 +44,9 @@ import {
   type Returned,
   snoozedOutcome,
   withdrawnOutcome,
-} from './outcome.js';
-import { Progress } from './progress.js';
-import { retryUntilDone } from './task.js';
+} from './outcome.ts';
+import { Progress } from './progress.ts';
+import { retryUntilDone } from './task.ts';
 
 export interface AttemptParts extends OutcomeParts {
   readonly handler: JobHandler;

@@ -14,16 +14,16 @@
  * queue's _fence_ key, which is written, for example, when the queue is paused, its limits change,
  * or a running job is cancelled.
  */
-import type { MoveResult } from '../../../api/store.js';
-import { type Batch, batchOf, isFailure } from '../changes.js';
-import type { PriorityGate } from '../groups/priority-gate.js';
-import type { Check, StoredJob } from '../job-store.js';
-import type { MaintenanceScope } from '../maintenance/scope.js';
-import type { Booking, Limiter } from './limits/limiter.js';
-import type { Listeners } from './listeners.js';
-import type { Outcome } from './outcome.js';
-import type { PendingOutcomes } from './pending-outcomes.js';
-import { type Share, Tickets } from './tickets.js';
+import type { MoveResult } from '../../../api/store.ts';
+import { type Batch, batchOf, isFailure } from '../changes.ts';
+import type { PriorityGate } from '../groups/priority-gate.ts';
+import type { Check, StoredJob } from '../job-store.ts';
+import type { MaintenanceScope } from '../maintenance/scope.ts';
+import type { Booking, Limiter } from './limits/limiter.ts';
+import type { Listeners } from './listeners.ts';
+import type { Outcome } from './outcome.ts';
+import type { PendingOutcomes } from './pending-outcomes.ts';
+import { type Share, Tickets } from './tickets.ts';
 
 interface ExchangeParts extends Omit<MaintenanceScope, 'adder'> {
   readonly outcomes: PendingOutcomes;

@@ -18,25 +18,25 @@
  * failed commit or watch, the loop re-reads its jobs from the store (`#reconcile`).
  */
 
-import { checkSuccessors, moved } from '../changes.js';
-import { isNewlyAdmitted } from '../groups/group-queue.js';
-import type { PriorityGate } from '../groups/priority-gate.js';
-import type { Check, JobStore, StoredJob } from '../job-store.js';
-import { fencePath } from '../keys.js';
-import { readRules } from '../rules.js';
-import { Attempt, type AttemptParts } from './attempt.js';
-import { ClaimCommitter } from './claim-committer.js';
-import { type Isolation, isolationOf } from './isolation.js';
-import { Limiter } from './limits/limiter.js';
-import { ParkedAnnouncements } from './limits/parked.js';
-import type { Listeners } from './listeners.js';
-import type { Outcome } from './outcome.js';
-import { PendingOutcomes } from './pending-outcomes.js';
-import type { Presence } from './presence.js';
-import type { Rotation } from './rotation.js';
-import type { Slots } from './slots.js';
-import { fullStoreRetryMs, Task } from './task.js';
-import { Throttle } from './throttle.js';
+import { checkSuccessors, moved } from '../changes.ts';
+import { isNewlyAdmitted } from '../groups/group-queue.ts';
+import type { PriorityGate } from '../groups/priority-gate.ts';
+import type { Check, JobStore, StoredJob } from '../job-store.ts';
+import { fencePath } from '../keys.ts';
+import { readRules } from '../rules.ts';
+import { Attempt, type AttemptParts } from './attempt.ts';
+import { ClaimCommitter } from './claim-committer.ts';
+import { type Isolation, isolationOf } from './isolation.ts';
+import { Limiter } from './limits/limiter.ts';
+import { ParkedAnnouncements } from './limits/parked.ts';
+import type { Listeners } from './listeners.ts';
+import type { Outcome } from './outcome.ts';
+import { PendingOutcomes } from './pending-outcomes.ts';
+import type { Presence } from './presence.ts';
+import type { Rotation } from './rotation.ts';
+import type { Slots } from './slots.ts';
+import { fullStoreRetryMs, Task } from './task.ts';
+import { Throttle } from './throttle.ts';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly concurrency: number;

@@ -8,11 +8,11 @@
  * space_, the headroom that a full store still offers to writes that request it.
  */
 
-import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';
-import { isRejectedForSize } from '../../../api/write-outcome.js';
-import { nowMs } from '../../shared/ambient.js';
-import type { JobRecord } from '../records.js';
-import { isRepeatableLastAttempt } from '../writer.js';
+import type { CallLimitOptions } from '../../../api/bounds/call-limit.ts';
+import { isRejectedForSize } from '../../../api/write-outcome.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import type { JobRecord } from '../records.ts';
+import { isRepeatableLastAttempt } from '../writer.ts';
 
 /**
  * How to retry a rejected transaction:

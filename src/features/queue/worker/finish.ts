@@ -16,39 +16,39 @@
  * `finish-retries.ts` has the rules for retries and their timeouts.
  */
 
-import type { Transaction } from '../../../api/store.js';
-import { asJoined } from '../../../api/transactions/pending-calls.js';
-import { outcomeClaimedBy } from '../../../api/write-outcome.js';
-import { callback, checkOption } from '../../../base/options/options.js';
-import { runInScope, type Scope } from '../../../base/runtime/scope.js';
-import { onAbort } from '../../../base/time/on-abort.js';
-import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
-import { checkCallOptions } from '../../shared/arguments.js';
-import { pendingCallsOf } from '../../shared/transactions.js';
-import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { timeIn } from '../keys.js';
+import type { Transaction } from '../../../api/store.ts';
+import { asJoined } from '../../../api/transactions/pending-calls.ts';
+import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+import { callback, checkOption } from '../../../base/options/options.ts';
+import { runInScope, type Scope } from '../../../base/runtime/scope.ts';
+import { onAbort } from '../../../base/time/on-abort.ts';
+import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.ts';
+import { checkCallOptions } from '../../shared/arguments.ts';
+import { pendingCallsOf } from '../../shared/transactions.ts';
+import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { timeIn } from '../keys.ts';
 import {
   type JobRecord,
   jobErrorOf,
   jobLostError,
   recordOverheadBytes,
   shortenError,
-} from '../records.js';
-import { withResult } from '../results.js';
-import { observedCall } from '../simulation-hooks.js';
-import { JobWriter, type Target } from '../writer.js';
+} from '../records.ts';
+import { withResult } from '../results.ts';
+import { observedCall } from '../simulation-hooks.ts';
+import { JobWriter, type Target } from '../writer.ts';
 import {
   FinishDeadline,
   hasOwnWrites,
   type Retry,
   retryIfTooLarge,
   retryInFullStore,
-} from './finish-retries.js';
-import { fullStoreError, probeReserve, waitForReserve, withoutResult } from './full-store.js';
-import type { FinishCode } from './job.js';
-import { type Presence, takenOverError } from './presence.js';
-import { retryUntilDone } from './task.js';
+} from './finish-retries.ts';
+import { fullStoreError, probeReserve, waitForReserve, withoutResult } from './full-store.ts';
+import type { FinishCode } from './job.ts';
+import { type Presence, takenOverError } from './presence.ts';
+import { retryUntilDone } from './task.ts';
 
 interface FinishParts {
   readonly jobStore: JobStore;

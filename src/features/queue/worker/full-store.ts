@@ -15,15 +15,15 @@
  * builds the errors that the worker reports.
  */
 
-import { RaftError } from '../../../base/errors.js';
-import { pause } from '../../shared/ambient.js';
-import { isStoreFull, reserve } from '../changes.js';
-import type { JobStore } from '../job-store.js';
-import { hasRun, type JobRecord, shortenError, without } from '../records.js';
-import type { JobError } from '../types/index.js';
-import type { Change } from '../writer.js';
-import type { Presence } from './presence.js';
-import { fullStoreRetryMs } from './task.js';
+import { RaftError } from '../../../base/errors.ts';
+import { pause } from '../../shared/ambient.ts';
+import { isStoreFull, reserve } from '../changes.ts';
+import type { JobStore } from '../job-store.ts';
+import { hasRun, type JobRecord, shortenError, without } from '../records.ts';
+import type { JobError } from '../types/index.ts';
+import type { Change } from '../writer.ts';
+import type { Presence } from './presence.ts';
+import { fullStoreRetryMs } from './task.ts';
 
 export type Detail = 'whole' | 'short' | 'bare';
 

@@ -14,10 +14,10 @@
  * have a time limit, because a job may run for days or depend on another job. The limit doubles
  * with each crash, so the search eventually finds the culprit.
  */
-import { type Cancel, startRealTimer } from '../../shared/ambient.js';
-import type { JobStore } from '../job-store.js';
-import type { JobRecord } from '../records.js';
-import { isRepeatableLastAttempt } from '../writer.js';
+import { type Cancel, startRealTimer } from '../../shared/ambient.ts';
+import type { JobStore } from '../job-store.ts';
+import type { JobRecord } from '../records.ts';
+import { isRepeatableLastAttempt } from '../writer.ts';
 
 /** An attempt that is waiting to start. */
 export interface IsolatedAttempt {

@@ -4,10 +4,10 @@
  * that is running the job (`attempt.ts`).
  */
 
-import type { Transaction, Value } from '../../../api/store.js';
-import { tryOrUndefined } from '../../../base/errors.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import type { Job } from '../types/index.js';
+import type { Transaction, Value } from '../../../api/store.ts';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import type { Job } from '../types/index.ts';
 
 export type FinishCode<R> = (tx: Transaction) => Promise<R> | R;
 

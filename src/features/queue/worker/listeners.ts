@@ -6,8 +6,8 @@
  * Otherwise a job could start just before that `close`.
  */
 import type { EventEmitter } from 'node:events';
-import { throwLater } from '../../../base/time/real-timers.js';
-import { afterMicrotasks } from '../../shared/ambient.js';
+import { throwLater } from '../../../base/time/real-timers.ts';
+import { afterMicrotasks } from '../../shared/ambient.ts';
 
 export class Listeners {
   /**

@@ -7,17 +7,17 @@
  * commits several outcomes together.
  */
 
-import { afterFailure, afterSnooze, backoffOf, moved, movedAsIs } from '../changes.js';
-import { stateOf } from '../job-info.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { isPermanent } from '../permanent-error.js';
-import { type JobRecord, jobErrorOf } from '../records.js';
-import { withResult } from '../results.js';
-import type { Job, WorkerEvents } from '../types/index.js';
-import type { Change } from '../writer.js';
-import type { FinishTransaction } from './finish.js';
-import type { Presence } from './presence.js';
-import { retryUntilDone } from './task.js';
+import { afterFailure, afterSnooze, backoffOf, moved, movedAsIs } from '../changes.ts';
+import { stateOf } from '../job-info.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { isPermanent } from '../permanent-error.ts';
+import { type JobRecord, jobErrorOf } from '../records.ts';
+import { withResult } from '../results.ts';
+import type { Job, WorkerEvents } from '../types/index.ts';
+import type { Change } from '../writer.ts';
+import type { FinishTransaction } from './finish.ts';
+import type { Presence } from './presence.ts';
+import { retryUntilDone } from './task.ts';
 
 /** Emits an event on the worker. */
 export type EmitEvent = (event: 'completed' | 'failed', ...args: unknown[]) => void;

@@ -12,8 +12,8 @@
  * later.
  */
 
-import type { MoveResult } from '../../../api/store.js';
-import { outcomeClaimedBy } from '../../../api/write-outcome.js';
+import type { MoveResult } from '../../../api/store.ts';
+import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
 import {
   type Batch,
   checkSuccessors,
@@ -26,12 +26,12 @@ import {
   permanentReserve,
   reserve,
   reserveFor,
-} from '../changes.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import { observedCommit } from '../simulation-hooks.js';
-import { type Detail, fullStoreError, losesResult, withDetail } from './full-store.js';
-import type { Outcome } from './outcome.js';
-import type { Presence } from './presence.js';
+} from '../changes.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import { observedCommit } from '../simulation-hooks.ts';
+import { type Detail, fullStoreError, losesResult, withDetail } from './full-store.ts';
+import type { Outcome } from './outcome.ts';
+import type { Presence } from './presence.ts';
 
 interface OutcomeCallbacks {
   /** Called when a job is no longer active. */

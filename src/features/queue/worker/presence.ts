@@ -11,15 +11,15 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import type { Lease, LeaseId } from '../../../api/store.js';
-import { RaftError } from '../../../base/errors.js';
-import { onAbort } from '../../../base/time/on-abort.js';
-import { newToken } from '../../shared/ambient.js';
-import { reserve } from '../changes.js';
-import type { JobStore, StoredJob, WorkerRecord } from '../job-store.js';
-import { keysVersion, workerPath } from '../keys.js';
-import { jobLostError } from '../records.js';
-import type { TaskScope } from './task.js';
+import type { Lease, LeaseId } from '../../../api/store.ts';
+import { RaftError } from '../../../base/errors.ts';
+import { onAbort } from '../../../base/time/on-abort.ts';
+import { newToken } from '../../shared/ambient.ts';
+import { reserve } from '../changes.ts';
+import type { JobStore, StoredJob, WorkerRecord } from '../job-store.ts';
+import { keysVersion, workerPath } from '../keys.ts';
+import { jobLostError } from '../records.ts';
+import type { TaskScope } from './task.ts';
 
 export class Presence implements TaskScope {
   readonly name: string = newToken();

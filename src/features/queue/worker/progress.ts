@@ -7,12 +7,12 @@
  * about once per interval. Tokens refill only while the handler is neither calling nor waiting, so
  * a tight loop stops waiting for commits no matter how slow the store is.
  */
-import type { Value } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { type Cancel, nowMs, pause, startRealTimer } from '../../shared/ambient.js';
-import type { JobStore, StoredJob } from '../job-store.js';
-import type { Packed } from '../records.js';
-import type { Presence } from './presence.js';
+import type { Value } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { type Cancel, nowMs, pause, startRealTimer } from '../../shared/ambient.ts';
+import type { JobStore, StoredJob } from '../job-store.ts';
+import type { Packed } from '../records.ts';
+import type { Presence } from './presence.ts';
 
 export interface ProgressParts {
   readonly jobStore: JobStore;

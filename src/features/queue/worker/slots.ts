@@ -8,7 +8,7 @@
  * rejoins.
  */
 
-import type { Attempt } from './attempt.js';
+import type { Attempt } from './attempt.ts';
 
 export class Slots {
   /** Called when a slot becomes free. Set by the claim loop of the current lease. */

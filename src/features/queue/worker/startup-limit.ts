@@ -3,8 +3,8 @@
  * Starting a worker takes about a dozen requests. If a thousand workers started together, their
  * requests would queue up behind each other and time out.
  */
-import { Semaphore } from '../../../base/time/semaphore.js';
-import type { JobStore } from '../job-store.js';
+import { Semaphore } from '../../../base/time/semaphore.ts';
+import type { JobStore } from '../job-store.ts';
 
 const semaphores = new WeakMap<object, Semaphore>();
 

@@ -8,9 +8,9 @@
  * operation the same retries. Both stop when the signal of their `TaskScope` aborts.
  */
 
-import { ExponentialBackoff } from '../../../base/time/backoff.js';
-import { type Cancel, nowMs, pause, startRealTimer, startTimer } from '../../shared/ambient.js';
-import { isStoreFull } from '../changes.js';
+import { ExponentialBackoff } from '../../../base/time/backoff.ts';
+import { type Cancel, nowMs, pause, startRealTimer, startTimer } from '../../shared/ambient.ts';
+import { isStoreFull } from '../changes.ts';
 
 /**
  * A long wait re-reads the wall clock at this interval, because the clock may jump. The check does

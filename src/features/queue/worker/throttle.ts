@@ -8,8 +8,8 @@
  * frees its space.
  */
 
-import { ExponentialBackoff } from '../../../base/time/backoff.js';
-import { type Cancel, startRealTimer } from '../../shared/ambient.js';
+import { ExponentialBackoff } from '../../../base/time/backoff.ts';
+import { type Cancel, startRealTimer } from '../../shared/ambient.ts';
 
 /** The throttle applies when this many jobs are waiting for space. */
 const stuckJobs = 32;

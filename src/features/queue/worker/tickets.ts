@@ -16,12 +16,12 @@
  * The claim is still conditional on each of its jobs. A wrong guess therefore costs a commit, but
  * never gives a job to two workers.
  */
-import type { StoreEntry } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import { assert } from '../../../raft/assert.js';
-import { type Batch, reserve } from '../changes.js';
-import type { Check, JobStore } from '../job-store.js';
-import type { Presence } from './presence.js';
+import type { StoreEntry } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { assert } from '../../../raft/assert.ts';
+import { type Batch, reserve } from '../changes.ts';
+import type { Check, JobStore } from '../job-store.ts';
+import type { Presence } from './presence.ts';
 
 interface Ticket extends Check {
   readonly count: number;

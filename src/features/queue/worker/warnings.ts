@@ -4,9 +4,9 @@
  * warnings per minute is limited.
  */
 
-import { nowMs } from '../../shared/ambient.js';
-import { isStoreFull } from '../changes.js';
-import { jobErrorOf } from '../records.js';
+import { nowMs } from '../../shared/ambient.ts';
+import { isStoreFull } from '../changes.ts';
+import { jobErrorOf } from '../records.ts';
 
 /** A worker does not repeat a warning within this interval. */
 const intervalMs = 60_000;

@@ -6,9 +6,9 @@
  * too: ratios, hexadecimal integers, `##Inf`, names with several slashes, and `@` or `|` in
  * keywords.
  */
-import { lookalikeIn } from '../../text/typography.js';
-import { formatValue } from '../event.js';
-import type { Json } from '../json.js';
+import { lookalikeIn } from '../../text/typography.ts';
+import { formatValue } from '../event.ts';
+import type { Json } from '../json.ts';
 
 const escapes = new Map(
   Object.entries({ n: '\n', t: '\t', r: '\r', b: '\b', f: '\f', '"': '"', '\\': '\\' }),

@@ -13,9 +13,9 @@
  * checker's verdict.
  */
 
-import { skipAll, stringEnd } from '../../text/scanning.js';
-import { canonicalJson, type Json } from '../json.js';
-import { atomOf, isTag, taggedOf } from './edn-atoms.js';
+import { skipAll, stringEnd } from '../../text/scanning.ts';
+import { canonicalJson, type Json } from '../json.ts';
+import { atomOf, isTag, taggedOf } from './edn-atoms.ts';
 
 /** Whitespace, commas and comments. */
 export const gap: RegExp = /[\s,]+|;[^\n]*/y;

@@ -6,13 +6,13 @@
  * or a Jepsen log. The first map then determines whether the entries are balsa's own events or
  * Jepsen's, which are converted once all have been read.
  */
-import { formatValue, invalidHistory, parseLine, validateEvent } from '../event.js';
-import type { Json } from '../json.js';
-import type { NumberedEvent } from '../operation.js';
-import { parseEdn } from './edn.js';
-import { eventsOfJepsen, isJepsenEntry, type JepsenEntry, jepsenEntryOf } from './jepsen.js';
-import { parseLogLine } from './jepsen-log.js';
-import { MapSplitter } from './map-splitter.js';
+import { formatValue, invalidHistory, parseLine, validateEvent } from '../event.ts';
+import type { Json } from '../json.ts';
+import type { NumberedEvent } from '../operation.ts';
+import { parseEdn } from './edn.ts';
+import { eventsOfJepsen, isJepsenEntry, type JepsenEntry, jepsenEntryOf } from './jepsen.ts';
+import { parseLogLine } from './jepsen-log.ts';
+import { MapSplitter } from './map-splitter.ts';
 
 type Layout = 'json lines' | 'maps' | 'log';
 

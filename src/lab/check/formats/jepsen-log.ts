@@ -5,9 +5,9 @@
  *     3   :fail   :cas   [1 4]                         history.txt
  *     INFO  jepsen.util - 3   :fail   :cas   [1 4]     a log, and the test data of Porcupine
  */
-import { formatValue, invalidHistory, precondition } from '../event.js';
-import type { Json } from '../json.js';
-import { parseEdn } from './edn.js';
+import { formatValue, invalidHistory, precondition } from '../event.ts';
+import type { Json } from '../json.ts';
+import { parseEdn } from './edn.ts';
 
 const beginning = /(?:^|\bjepsen\.(?:util|print)\b(?:\s*[-:])?)\s*(\d+|:?nemesis)(?=\s+:|\s*$)/;
 const fields = /^\s+(:\S+)\s+(:\S+)\s+(\S.*)$/;

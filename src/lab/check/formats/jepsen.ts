@@ -9,10 +9,10 @@
  * thread records its own, so they are adjusted to increase strictly. Entries of the nemesis,
  * Jepsen's fault injector, are skipped.
  */
-import { formatValue, invalidHistory, type Nanoseconds, validateEvent } from '../event.js';
-import { canonicalJson, formatJson, type Json } from '../json.js';
-import type { NumberedEvent } from '../operation.js';
-import { annotations, findOther, unknownFieldAdvice } from '../operation-fields.js';
+import { formatValue, invalidHistory, type Nanoseconds, validateEvent } from '../event.ts';
+import { canonicalJson, formatJson, type Json } from '../json.ts';
+import type { NumberedEvent } from '../operation.ts';
+import { annotations, findOther, unknownFieldAdvice } from '../operation-fields.ts';
 
 type Fields = { readonly [name: string]: Json | undefined };
 

@@ -8,9 +8,9 @@
  * goes to another callback, because it must be valid even though it is discarded.
  */
 
-import { skipAll } from '../../text/scanning.js';
-import { formatValue, invalidHistory } from '../event.js';
-import { gap, token } from './edn.js';
+import { skipAll } from '../../text/scanning.ts';
+import { formatValue, invalidHistory } from '../event.ts';
+import { gap, token } from './edn.ts';
 
 /**
  * The maximum length of a map, in UTF-16 code units, so that an unclosed one cannot exhaust memory.

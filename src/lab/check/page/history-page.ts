@@ -8,14 +8,14 @@
  * The cluster's leaders and faults are drawn above the bars.
  */
 
-import { checkOption, listOf, type Option } from '../../../base/options/options.js';
-import { formatValue, type Nanoseconds } from '../event.js';
-import type { HistoryResult, KeyResult } from '../history-check.js';
-import type { Json } from '../json.js';
-import { clientOf, fullLabelOf, labelOf } from '../label.js';
-import { compareTimes, type Operation } from '../operation.js';
-import type { PageKey } from './page-key.js';
-import { webPage } from './web-page.js';
+import { checkOption, listOf, type Option } from '../../../base/options/options.ts';
+import { formatValue, type Nanoseconds } from '../event.ts';
+import type { HistoryResult, KeyResult } from '../history-check.ts';
+import type { Json } from '../json.ts';
+import { clientOf, fullLabelOf, labelOf } from '../label.ts';
+import { compareTimes, type Operation } from '../operation.ts';
+import type { PageKey } from './page-key.ts';
+import { webPage } from './web-page.ts';
 
 /** A labelled period, such as a fault, that `historyPage` draws along its time axis. */
 export interface Band {

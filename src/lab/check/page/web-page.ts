@@ -4,9 +4,9 @@
  * result needs no other files and no network access.
  */
 import { readFileSync } from 'node:fs';
-import { escaped } from '../../../base/format/markup.js';
-import { builtFile, embeddedText } from '../../../built-file.js';
-import { formatJson, type Json } from '../json.js';
+import { escaped } from '../../../base/format/markup.ts';
+import { builtFile, embeddedText } from '../../../built-file.ts';
+import { formatJson, type Json } from '../json.ts';
 
 /** The embedded files of `web/`. Defined by the package build (`build/embedded.js`). */
 declare const WEB_FILES: string | undefined;

@@ -6,11 +6,11 @@
  * search runs with the pruning rules of `register-space.ts`. If the history is illegal, a bisection
  * over its prefixes finds the operation at which it first goes wrong.
  */
-import { never, stuckAfter } from '../entry-list.js';
-import { type SearchLimits, type SearchResult, search } from '../search.js';
-import { absent } from '../values.js';
-import { none, prefixAt, type RegisterProblem } from './register-problem.js';
-import { RegisterSpace } from './register-space.js';
+import { never, stuckAfter } from '../entry-list.ts';
+import { type SearchLimits, type SearchResult, search } from '../search.ts';
+import { absent } from '../values.ts';
+import { none, prefixAt, type RegisterProblem } from './register-problem.ts';
+import { RegisterSpace } from './register-space.ts';
 
 /**
  * The result for one key (see `PartResult`). `stuck` lists the operations that cannot be appended

@@ -19,10 +19,10 @@
  * An operation with a known outcome is *required* to appear in the linearization. One with an
  * unknown outcome is *optional*. Operations that cannot affect the verdict are dropped.
  */
-import { never, type Positions, positionsOf } from '../entry-list.js';
-import { precondition } from '../event.js';
-import type { Operation } from '../operation.js';
-import { absent, ValueTable } from '../values.js';
+import { never, type Positions, positionsOf } from '../entry-list.ts';
+import { precondition } from '../event.ts';
+import type { Operation } from '../operation.ts';
+import { absent, ValueTable } from '../values.ts';
 
 /** The encoded operations of one key. Each array is indexed by operation. */
 export interface RegisterProblem extends Positions {

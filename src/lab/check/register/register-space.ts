@@ -24,10 +24,10 @@
  *    operations outnumber the remaining writes by one, only a cas may replace the current value. If
  *    they outnumber them by more, there is no linearization.
  */
-import { EntryList } from '../entry-list.js';
-import type { SearchSpace } from '../search.js';
-import { absent } from '../values.js';
-import { none, type RegisterProblem } from './register-problem.js';
+import { EntryList } from '../entry-list.ts';
+import type { SearchSpace } from '../search.ts';
+import { absent } from '../values.ts';
+import { none, type RegisterProblem } from './register-problem.ts';
 
 /**
  * A group of equivalent optional writes. They are placed in invocation order, and `used` counts

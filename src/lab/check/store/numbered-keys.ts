@@ -3,9 +3,9 @@
  * whole-store linearizability checker can then treat a key as an integer, and a key range as an
  * interval of integers.
  */
-import { reservedPrefixes } from '../../../protocol/reserved-keys.js';
-import type { SeenRange } from '../fields.js';
-import type { KeyNumbers } from './steps.js';
+import { reservedPrefixes } from '../../../protocol/reserved-keys.ts';
+import type { SeenRange } from '../fields.ts';
+import type { KeyNumbers } from './steps.ts';
 
 export class NumberedKeys {
   readonly keys: readonly string[];

@@ -3,7 +3,7 @@
  * checker breaks down a store operation. The functions here analyze steps without knowing the
  * store's contents. `store-model.ts` executes them.
  */
-import type { SeenEntry } from '../fields.js';
+import type { SeenEntry } from '../fields.ts';
 
 /** A half-open interval of key numbers. Keys are numbered in sort order. */
 export interface KeyNumbers {

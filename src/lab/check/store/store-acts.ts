@@ -10,20 +10,20 @@
  *
  * As in Jepsen, an operation's outcome is `ok`, `fail` (it had no effect) or `info` (unknown).
  */
-import { type Nanoseconds, precondition } from '../event.js';
-import { conditionsOfStep, isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
-import type { Json } from '../json.js';
-import type { Operation } from '../operation.js';
-import { absent, ValueTable } from '../values.js';
-import { NumberedKeys } from './numbered-keys.js';
+import { type Nanoseconds, precondition } from '../event.ts';
+import { conditionsOfStep, isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.ts';
+import type { Json } from '../json.ts';
+import type { Operation } from '../operation.ts';
+import { absent, ValueTable } from '../values.ts';
+import { NumberedKeys } from './numbered-keys.ts';
 import {
   type Condition,
   certainlyWrites,
   type KeyNumbers,
   type KnownEntry,
   type Step,
-} from './steps.js';
-import { ttlLease } from './store-model.js';
+} from './steps.ts';
+import { ttlLease } from './store-model.ts';
 
 /** An atomic action that revealed something about the store, or that may have changed it. */
 export interface Act {

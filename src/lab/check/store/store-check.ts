@@ -13,17 +13,17 @@
  * 3. Search for an order of the acts that the model accepts (`store-space.ts`).
  * 4. If none is found, pick the operation to blame.
  */
-import { stuckAfter } from '../entry-list.js';
-import { findLateWrite, withFences } from '../fences.js';
-import { fullLabelOf, locationOf } from '../label.js';
-import { tokenMisuses } from '../lock-holders.js';
-import { findKeyMisuse, mergeByOnceKey } from '../once-keys.js';
-import { failsWithoutCondition, type Operation } from '../operation.js';
-import { type Contradiction, findInconsistentRetry, mergeRetries } from '../retries.js';
-import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
-import type { Act } from './store-acts.js';
-import { type StoreProblem, storeProblem } from './store-problem.js';
-import { StoreSpace } from './store-space.js';
+import { stuckAfter } from '../entry-list.ts';
+import { findLateWrite, withFences } from '../fences.ts';
+import { fullLabelOf, locationOf } from '../label.ts';
+import { tokenMisuses } from '../lock-holders.ts';
+import { findKeyMisuse, mergeByOnceKey } from '../once-keys.ts';
+import { failsWithoutCondition, type Operation } from '../operation.ts';
+import { type Contradiction, findInconsistentRetry, mergeRetries } from '../retries.ts';
+import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.ts';
+import type { Act } from './store-acts.ts';
+import { type StoreProblem, storeProblem } from './store-problem.ts';
+import { StoreSpace } from './store-space.ts';
 
 /** The result for a whole store (see `PartResult`). Operations are indexes into the history. */
 export interface StoreResult {

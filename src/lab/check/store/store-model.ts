@@ -11,17 +11,17 @@
  * step.
  */
 
-import { counted } from '../../../base/format/figures.js';
-import { formatValue } from '../event.js';
-import { absent, type ValueTable } from '../values.js';
-import { ContentTrees } from './content-trees.js';
+import { counted } from '../../../base/format/figures.ts';
+import { formatValue } from '../event.ts';
+import { absent, type ValueTable } from '../values.ts';
+import { ContentTrees } from './content-trees.ts';
 import {
   type Condition,
   type KeyNumbers,
   type KnownEntry,
   type Step,
   writtenKeys,
-} from './steps.js';
+} from './steps.ts';
 
 /** An inclusive range of possible revisions. It is a single one if a response reported it. */
 export interface RevisionRange {

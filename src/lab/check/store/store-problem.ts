@@ -13,12 +13,12 @@
  * A revision that only a watch has seen gets an *empty mark*, which a write of unknown outcome must
  * fill. Each mark also lists the watch responses that cover its revision (`observations`).
  */
-import { type Positions, positionsOf } from '../entry-list.js';
-import type { Nanoseconds } from '../event.js';
-import { compareTimes, type Operation } from '../operation.js';
-import type { ValueTable } from '../values.js';
-import { certainlyWrites, type KeyNumbers, type KnownEntry, type Step } from './steps.js';
-import { type Act, Translation } from './store-acts.js';
+import { type Positions, positionsOf } from '../entry-list.ts';
+import type { Nanoseconds } from '../event.ts';
+import { compareTimes, type Operation } from '../operation.ts';
+import type { ValueTable } from '../values.ts';
+import { certainlyWrites, type KeyNumbers, type KnownEntry, type Step } from './steps.ts';
+import { type Act, Translation } from './store-acts.ts';
 
 /** One position in the revision order. */
 export interface Mark {

@@ -17,9 +17,9 @@
  *    every subset of the due keys would have to be tried.
  */
 
-import { EntryList, never } from '../entry-list.js';
-import { fullLabelOf, locationOf } from '../label.js';
-import type { SearchSpace } from '../search.js';
+import { EntryList, never } from '../entry-list.ts';
+import { fullLabelOf, locationOf } from '../label.ts';
+import type { SearchSpace } from '../search.ts';
 import {
   certainlyWrites,
   covers,
@@ -27,10 +27,10 @@ import {
   includes,
   type KeyNumbers,
   writtenKeys,
-} from './steps.js';
-import type { Act } from './store-acts.js';
-import { type Performed, type RevisionRange, StoreModel } from './store-model.js';
-import { type Mark, mayWrite, type StoreProblem } from './store-problem.js';
+} from './steps.ts';
+import type { Act } from './store-acts.ts';
+import { type Performed, type RevisionRange, StoreModel } from './store-model.ts';
+import { type Mark, mayWrite, type StoreProblem } from './store-problem.ts';
 
 /** A search state. The search itself sees only its number (see `#numberOf`). */
 interface State {

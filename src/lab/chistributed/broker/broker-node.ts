@@ -14,24 +14,24 @@
  * it does not know. The sockets and the clock are supplied by the caller.
  */
 
-import type { ActorId } from '../../../actor/space.js';
-import { isRaftError } from '../../../base/errors.js';
-import { counted } from '../../../base/format/figures.js';
+import type { ActorId } from '../../../actor/space.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { counted } from '../../../base/format/figures.ts';
 import {
   createMemberTable,
   type Member,
   type MemberTable,
-} from '../../../base/memory/member-table.js';
-import { type Clock, type Timer, wallClockMs } from '../../../base/time/clock.js';
-import type { Leadership } from '../../../raft/index.js';
-import { bootReplica } from '../../../replica/boot.js';
-import { TickCounter } from '../../../replica/node/timekeeper.js';
-import type { RecordFields } from '../../../replica/records/message-record.js';
-import type { Replica } from '../../../replica/replica.js';
-import type { Storage } from '../../../storage/index.js';
-import { FrameChannel, type SentFrame } from './frame-channel.js';
-import { NodeClient } from './node-client.js';
-import { PeerLink } from './peer-link.js';
+} from '../../../base/memory/member-table.ts';
+import { type Clock, type Timer, wallClockMs } from '../../../base/time/clock.ts';
+import type { Leadership } from '../../../raft/index.ts';
+import { bootReplica } from '../../../replica/boot.ts';
+import { TickCounter } from '../../../replica/node/timekeeper.ts';
+import type { RecordFields } from '../../../replica/records/message-record.ts';
+import type { Replica } from '../../../replica/replica.ts';
+import type { Storage } from '../../../storage/index.ts';
+import { FrameChannel, type SentFrame } from './frame-channel.ts';
+import { NodeClient } from './node-client.ts';
+import { PeerLink } from './peer-link.ts';
 
 export interface BrokerNodeOptions {
   readonly name: string;

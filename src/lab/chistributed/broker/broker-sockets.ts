@@ -8,9 +8,9 @@
  * wait for a reply to each message.
  */
 import type { Dealer, Subscriber } from 'zeromq';
-import { RaftError } from '../../../base/errors.js';
-import type { Clock } from '../../../base/time/clock.js';
-import type { RecordFields } from '../../../replica/records/message-record.js';
+import { RaftError } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { RecordFields } from '../../../replica/records/message-record.ts';
 
 export interface BrokerSocketsOptions {
   readonly name: string;

@@ -5,9 +5,9 @@
  * process, and a central broker relays the messages. `BrokerNode` therefore uses this class to
  * forward each frame to the broker or to the node's own client.
  */
-import type { Lane, Refusal } from '../../../actor/mailbox/link.js';
-import type { Frame } from '../../../actor/mailbox/mailbox.js';
-import type { Channel } from '../../../replica/channel.js';
+import type { Lane, Refusal } from '../../../actor/mailbox/link.ts';
+import type { Frame } from '../../../actor/mailbox/mailbox.ts';
+import type { Channel } from '../../../replica/channel.ts';
 
 export interface SentFrame extends Frame {
   /** The incarnation (process lifetime) of the receiver that the frame is for, or 0 for any. */

@@ -5,15 +5,15 @@
  * response therefore comes from the node that the broker addressed.
  */
 
-import type { Frame } from '../../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../../actor/space.js';
-import { isRaftError } from '../../../base/errors.js';
-import { createMemberTable, type Member } from '../../../base/memory/member-table.js';
-import type { Clock } from '../../../base/time/clock.js';
-import type { ClientLink } from '../../../client/client-actor.js';
-import { EmbeddedClient } from '../../../client/embedded-client.js';
-import type { RecordFields, RecordValue } from '../../../replica/records/message-record.js';
-import type { Replica } from '../../../replica/replica.js';
+import type { Frame } from '../../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../../actor/space.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { createMemberTable, type Member } from '../../../base/memory/member-table.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { ClientLink } from '../../../client/client-actor.ts';
+import { EmbeddedClient } from '../../../client/embedded-client.ts';
+import type { RecordFields, RecordValue } from '../../../replica/records/message-record.ts';
+import type { Replica } from '../../../replica/replica.ts';
 
 export interface NodeClientOptions {
   readonly actor: ActorId;

@@ -11,11 +11,11 @@
  * fields instead.
  */
 
-import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.js';
-import type { Member, MemberTable } from '../../../base/memory/member-table.js';
-import { type RecordFields, recordOf } from '../../../replica/records/message-record.js';
-import { frameOfRecord } from '../../../replica/records/record-frame.js';
-import type { SentFrame } from './frame-channel.js';
+import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.ts';
+import type { Member, MemberTable } from '../../../base/memory/member-table.ts';
+import { type RecordFields, recordOf } from '../../../replica/records/message-record.ts';
+import { frameOfRecord } from '../../../replica/records/record-frame.ts';
+import type { SentFrame } from './frame-channel.ts';
 
 export interface PeerLinkOptions {
   readonly self: Member;

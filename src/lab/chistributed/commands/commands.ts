@@ -10,10 +10,10 @@
  * are also here.
  */
 
-import { PythonError } from '../python.js';
-import type { Run } from '../run.js';
-import { showLogs } from './logs.js';
-import { sendMessage } from './message.js';
+import { PythonError } from '../python.ts';
+import type { Run } from '../run.ts';
+import { showLogs } from './logs.ts';
+import { sendMessage } from './message.ts';
 import {
   createPartition,
   delay,
@@ -23,9 +23,9 @@ import {
   removePartition,
   showPartitions,
   showQueue,
-} from './network-commands.js';
-import { crash, pause, restart, resume, showLeader, showStatus, start } from './node-commands.js';
-import type { OptionSpec, ParsedOptions } from './options.js';
+} from './network-commands.ts';
+import { crash, pause, restart, resume, showLeader, showStatus, start } from './node-commands.ts';
+import type { OptionSpec, ParsedOptions } from './options.ts';
 
 type Act = (run: Run, options: ParsedOptions) => unknown;
 type ActOnText = (run: Run, text: string) => unknown;

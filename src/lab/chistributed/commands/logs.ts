@@ -3,9 +3,9 @@
  * faults. It prints the last entries of the Raft log of one node, or of every node, and marks those
  * that the node has not committed.
  */
-import { printable } from '../../../base/runtime/printable.js';
-import type { Run } from '../run.js';
-import type { ParsedOptions } from './options.js';
+import { printable } from '../../../base/runtime/printable.ts';
+import type { Run } from '../run.ts';
+import type { ParsedOptions } from './options.ts';
 
 const entriesMax = 20;
 

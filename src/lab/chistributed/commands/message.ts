@@ -4,17 +4,17 @@
  * type is injected as a Raft message from another node. Error messages follow the original
  * chistributed simulator.
  */
-import { isRaftError } from '../../../base/errors.js';
-import { mapOutsideStrings } from '../../text/scanning.js';
+import { isRaftError } from '../../../base/errors.ts';
+import { mapOutsideStrings } from '../../text/scanning.ts';
 import {
   chistributedException,
   type JsonValue,
   PythonError,
   pythonLiteral,
   pythonText,
-} from '../python.js';
-import type { ChiNode, Run } from '../run.js';
-import { executeRequest } from './requests.js';
+} from '../python.ts';
+import type { ChiNode, Run } from '../run.ts';
+import { executeRequest } from './requests.ts';
 
 interface Message {
   readonly [field: string]: JsonValue;

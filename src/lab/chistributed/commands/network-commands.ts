@@ -7,10 +7,10 @@
  * and a failed node is simply a partition named `#fail-NODE#`. Error messages match the original's,
  * including its Python exceptions.
  */
-import { symmetric } from '../../../network/partition.js';
-import { chistributedException, PythonError, pythonLiteral, pythonText } from '../python.js';
-import type { Run } from '../run.js';
-import type { ParsedOptions } from './options.js';
+import { symmetric } from '../../../network/partition.ts';
+import { chistributedException, PythonError, pythonLiteral, pythonText } from '../python.ts';
+import type { Run } from '../run.ts';
+import type { ParsedOptions } from './options.ts';
 
 const failurePrefix = '#fail-';
 

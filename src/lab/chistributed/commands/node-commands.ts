@@ -3,10 +3,10 @@
  * `resume`) and report on the nodes (`leader`, `status`). `start` behaves as in the original
  * chistributed simulator, and the others are balsa's extensions.
  */
-import type { NodeReport } from '../../faults/nemesis.js';
-import type { ChiNode, Run } from '../run.js';
-import type { ScriptCluster } from '../runtime.js';
-import type { ParsedOptions } from './options.js';
+import type { NodeReport } from '../../faults/nemesis.ts';
+import type { ChiNode, Run } from '../run.ts';
+import type { ScriptCluster } from '../runtime.ts';
+import type { ParsedOptions } from './options.ts';
 
 export async function start(run: Run, options: ParsedOptions): Promise<void> {
   const node = run.nodeOf(options);

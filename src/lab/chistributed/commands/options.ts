@@ -6,8 +6,8 @@
  * prefixes of long names, `--` to end the options, and positional words anywhere.
  */
 import { type ParseArgsConfig, parseArgs } from 'node:util';
-import { splitWords, withoutQuotes } from '../line.js';
-import { pythonFloat, pythonLiteral } from '../python.js';
+import { splitWords, withoutQuotes } from '../line.ts';
+import { pythonFloat, pythonLiteral } from '../python.ts';
 
 /** One option of a command. */
 export interface OptionSpec {

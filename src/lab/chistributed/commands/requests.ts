@@ -6,10 +6,10 @@
  * and responses are matched by number alone and printed as soon as they arrive.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isRaftError } from '../../../base/errors.js';
-import type { Printer } from '../printer.js';
-import { type JsonValue, pythonText } from '../python.js';
-import type { ScriptCluster } from '../runtime.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Printer } from '../printer.ts';
+import { type JsonValue, pythonText } from '../python.ts';
+import type { ScriptCluster } from '../runtime.ts';
 
 /** The part of a script's `Run` that requests need. */
 interface RequestHost {

@@ -2,12 +2,12 @@
  * Lists a store's caches (`balsa/cache`) for the dashboard, ten per page. Each row has the cache's
  * size and statistics, plus its hits and misses in the last minute.
  */
-import type { Store } from '../../../api/store.js';
-import { systemClock } from '../../../base/time/clock.js';
-import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
-import type { CacheRow, StoreQueries, StoreResponses } from '../../recording/store-view.js';
-import { Growth } from './growth.js';
-import { QueryCache } from './query-cache.js';
+import type { Store } from '../../../api/store.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.ts';
+import type { CacheRow, StoreQueries, StoreResponses } from '../../recording/store-view.ts';
+import { Growth } from './growth.ts';
+import { QueryCache } from './query-cache.ts';
 
 const cachesMax = 10;
 

@@ -5,16 +5,16 @@
  * only if its unchanged draft would be stored as the same bytes, so saving a draft changes nothing
  * but what the user changed.
  */
-import { type CodecName, codecs } from '../../../api/codec.js';
-import { tryOrUndefined } from '../../../base/errors.js';
-import { optionError } from '../../../base/options/options.js';
-import { jsonText } from '../../../base/print/json-text.js';
-import { printable, printableLines } from '../../../base/runtime/printable.js';
-import type { Draft } from '../../recording/store-view.js';
-import { withoutStrings } from '../../text/scanning.js';
-import { jsonOfValue } from '../../values/value-json.js';
-import { parseJson } from '../../values/value-parser.js';
-import { textOf } from './value-text.js';
+import { type CodecName, codecs } from '../../../api/codec.ts';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import { optionError } from '../../../base/options/options.ts';
+import { jsonText } from '../../../base/print/json-text.ts';
+import { printable, printableLines } from '../../../base/runtime/printable.ts';
+import type { Draft } from '../../recording/store-view.ts';
+import { withoutStrings } from '../../text/scanning.ts';
+import { jsonOfValue } from '../../values/value-json.ts';
+import { parseJson } from '../../values/value-parser.ts';
+import { textOf } from './value-text.ts';
 
 /** The longest editable text. In UTF-8 it still fits into a request to the dashboard's server. */
 const draftLengthMax = 16_000;

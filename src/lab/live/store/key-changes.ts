@@ -3,15 +3,15 @@
  * that the user saw. If the key has changed since, or is one of balsa's internal keys, the change
  * is rejected with a message for the user.
  */
-import type { CodecName } from '../../../api/codec.js';
-import type { Store } from '../../../api/store.js';
-import type { RaftError } from '../../../base/errors.js';
-import { describe, optionError } from '../../../base/options/options.js';
-import type { StoreOrder } from '../../recording/live.js';
-import type { EditedKey } from '../../recording/store-view.js';
-import { type KeyOwner, ownerOf, ownerPhrases } from '../../values/internal-keys.js';
-import { isLease } from '../../values/lease-ids.js';
-import { draftOf, parseDraft } from './drafts.js';
+import type { CodecName } from '../../../api/codec.ts';
+import type { Store } from '../../../api/store.ts';
+import type { RaftError } from '../../../base/errors.ts';
+import { describe, optionError } from '../../../base/options/options.ts';
+import type { StoreOrder } from '../../recording/live.ts';
+import type { EditedKey } from '../../recording/store-view.ts';
+import { type KeyOwner, ownerOf, ownerPhrases } from '../../values/internal-keys.ts';
+import { isLease } from '../../values/lease-ids.ts';
+import { draftOf, parseDraft } from './drafts.ts';
 
 type OrderOf<Name> = Extract<StoreOrder, { readonly order: Name }>;
 

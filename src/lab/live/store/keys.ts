@@ -7,27 +7,27 @@
  * idempotency records (`once`) are labelled as such. They and the adapters' records are left out of
  * a listing unless its prefix selects them.
  */
-import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
-import { onceRange } from '../../../api/once-records.js';
-import { isRaftError } from '../../../base/errors.js';
+import { anyKey, keyBytes, keyText } from '../../../api/key-range.ts';
+import { onceRange } from '../../../api/once-records.ts';
+import { isRaftError } from '../../../base/errors.ts';
 import {
   featurePrefix as cachePrefix,
   rootPrefix as cacheRoot,
-} from '../../../features/cache/format/keys.js';
-import { rootPrefix } from '../../../features/queue/keys.js';
-import { nameBelow } from '../../../features/shared/names.js';
-import type { Reports } from '../../../status/status.js';
+} from '../../../features/cache/format/keys.ts';
+import { rootPrefix } from '../../../features/queue/keys.ts';
+import { nameBelow } from '../../../features/shared/names.ts';
+import type { Reports } from '../../../status/status.ts';
 import type {
   KeyRow,
   PrefixRow,
   StoreQueries,
   StoreResponses,
-} from '../../recording/store-view.js';
-import { ownerOf } from '../../values/internal-keys.js';
-import type { LiveStore } from '../live-cluster.js';
-import type { NodeReports } from './node-reports.js';
-import { QueryCache } from './query-cache.js';
-import { previewOf, textOf } from './value-text.js';
+} from '../../recording/store-view.ts';
+import { ownerOf } from '../../values/internal-keys.ts';
+import type { LiveStore } from '../live-cluster.ts';
+import type { NodeReports } from './node-reports.ts';
+import { QueryCache } from './query-cache.ts';
+import { previewOf, textOf } from './value-text.ts';
 
 /** Larger values are not read for a preview in the key list. */
 const previewBytesMax = 2 ** 14;

@@ -3,12 +3,12 @@
  * dashboard. `NodeReports` chooses which node to query for each kind of report. It fails with
  * `RAFT_NODE_DOWN` if the cluster is unreachable, or if a report needs a leader and none is ready.
  */
-import { RaftError } from '../../../base/errors.js';
-import { allSettled } from '../../../base/runtime/promises.js';
-import { wallClockMs } from '../../../base/time/clock.js';
-import type { Presence } from '../../../sharing/socket/presence.js';
-import type { NodeStatus, ReportQuery, Reports } from '../../../status/status.js';
-import { isSettledLeader, type LiveCluster } from '../live-cluster.js';
+import { RaftError } from '../../../base/errors.ts';
+import { allSettled } from '../../../base/runtime/promises.ts';
+import { wallClockMs } from '../../../base/time/clock.ts';
+import type { Presence } from '../../../sharing/socket/presence.ts';
+import type { NodeStatus, ReportQuery, Reports } from '../../../status/status.ts';
+import { isSettledLeader, type LiveCluster } from '../live-cluster.ts';
 
 /** Timeouts for a report that a node can give immediately, and for one that scans its keys. */
 const timeoutsMs = { quick: 3_000, walk: 60_000 } as const;

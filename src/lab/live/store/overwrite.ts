@@ -1,5 +1,5 @@
 /** The `set` command of the command line and the dashboard, which keeps a key's TTL by default. */
-import type { BasicStore, CallOptions, Key, SetResult, Value } from '../../../api/store.js';
+import type { BasicStore, CallOptions, Key, SetResult, Value } from '../../../api/store.ts';
 
 /** Sets a key. An existing key keeps its TTL or lease, and a new key gets none. */
 export async function overwrite(

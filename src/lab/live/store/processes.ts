@@ -5,15 +5,15 @@
  * Several processes can share one store. The *host* is the process that runs the nodes, and the
  * others connect to it as clients (shown as `guest`, or as `command` for CLI tools).
  */
-import { isPeerOwner } from '../../../protocol/frames.js';
+import { isPeerOwner } from '../../../protocol/frames.ts';
 import {
   type ConnectedClient,
   type Presence,
   takeoversOf,
-} from '../../../sharing/socket/presence.js';
-import type { Overview, ProcessRow, SpaceRow, StoreResponses } from '../../recording/store-view.js';
-import { bytesOfKey } from './keys.js';
-import type { NodeReports } from './node-reports.js';
+} from '../../../sharing/socket/presence.ts';
+import type { Overview, ProcessRow, SpaceRow, StoreResponses } from '../../recording/store-view.ts';
+import { bytesOfKey } from './keys.ts';
+import type { NodeReports } from './node-reports.ts';
 
 const resources = ['bytes', 'keys', 'memory', 'disk'] as const;
 

@@ -5,7 +5,7 @@
  * a query therefore uses about the same small share of the store's time, however large the store
  * is. Concurrent requests share one computation, and failures are not cached.
  */
-import { systemClock } from '../../../base/time/clock.js';
+import { systemClock } from '../../../base/time/clock.ts';
 
 /** A result expires this many times its computation time after the computation began. */
 const lifetimeFactor = 20;

@@ -3,12 +3,12 @@
  * their statistics, their schedules, and the jobs in a given state. Each function returns up to ten
  * rows and a `next` cursor. Job data, results and errors are converted to text of limited length.
  */
-import type { Store } from '../../../api/store.js';
-import { shortened } from '../../../base/print/text-buffer.js';
-import { systemClock } from '../../../base/time/clock.js';
-import { type JobInfo, openQueue } from '../../../features/queue/index.js';
-import { namesFrom } from '../../../features/queue/metrics.js';
-import { queueOverviewOf, schedulesOf } from '../../../features/queue/overview.js';
+import type { Store } from '../../../api/store.ts';
+import { shortened } from '../../../base/print/text-buffer.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import { type JobInfo, openQueue } from '../../../features/queue/index.ts';
+import { namesFrom } from '../../../features/queue/metrics.ts';
+import { queueOverviewOf, schedulesOf } from '../../../features/queue/overview.ts';
 import type {
   JobRow,
   QueueRow,
@@ -16,9 +16,9 @@ import type {
   StoreQueries,
   StoreResponses,
   ValueText,
-} from '../../recording/store-view.js';
-import type { Growth } from './growth.js';
-import { previewOf, textOf } from './value-text.js';
+} from '../../recording/store-view.ts';
+import type { Growth } from './growth.ts';
+import { previewOf, textOf } from './value-text.ts';
 
 const queuesMax = 10;
 const jobsMax = 10;

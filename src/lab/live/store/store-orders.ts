@@ -7,14 +7,14 @@
  * the user saw. If a command no longer applies, it changes nothing and rejects with a message for
  * the user.
  */
-import type { Store } from '../../../api/store.js';
-import { assertNever, isRaftError, RaftError } from '../../../base/errors.js';
-import { describe } from '../../../base/options/options.js';
-import { clearCache } from '../../../features/cache/overview.js';
-import { changeFailedJobs } from '../../../features/queue/bulk.js';
-import { openQueue } from '../../../features/queue/index.js';
-import type { StoreOrder } from '../../recording/live.js';
-import { deleteKey, saveKey } from './key-changes.js';
+import type { Store } from '../../../api/store.ts';
+import { assertNever, isRaftError, RaftError } from '../../../base/errors.ts';
+import { describe } from '../../../base/options/options.ts';
+import { clearCache } from '../../../features/cache/overview.ts';
+import { changeFailedJobs } from '../../../features/queue/bulk.ts';
+import { openQueue } from '../../../features/queue/index.ts';
+import type { StoreOrder } from '../../recording/live.ts';
+import { deleteKey, saveKey } from './key-changes.ts';
 
 /** Executes one command and resolves to a confirmation message for the user. */
 export async function changeStore(

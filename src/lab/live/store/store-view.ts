@@ -15,27 +15,27 @@ import {
   type OptionTable,
   oneOf,
   optional,
-} from '../../../base/options/options.js';
-import { anyStateOption } from '../../../features/queue/options.js';
-import { workersOf } from '../../../features/queue/overview.js';
-import { nameOption } from '../../../features/shared/arguments.js';
+} from '../../../base/options/options.ts';
+import { anyStateOption } from '../../../features/queue/options.ts';
+import { workersOf } from '../../../features/queue/overview.ts';
+import { nameOption } from '../../../features/shared/arguments.ts';
 import type {
   Overview,
   Part,
   Reply,
   StoreQueries,
   StoreResponses,
-} from '../../recording/store-view.js';
-import { ignoreReads } from '../calls.js';
-import type { LiveCluster } from '../live-cluster.js';
-import { anyText } from '../orders.js';
-import { CacheBrowser } from './caches.js';
-import { Growth } from './growth.js';
-import { openKey } from './key-changes.js';
-import { KeyBrowser } from './keys.js';
-import { NodeReports } from './node-reports.js';
-import { locksOf, overviewOf } from './processes.js';
-import { jobsOf, queuesOf, schedulePageOf } from './queues.js';
+} from '../../recording/store-view.ts';
+import { ignoreReads } from '../calls.ts';
+import type { LiveCluster } from '../live-cluster.ts';
+import { anyText } from '../orders.ts';
+import { CacheBrowser } from './caches.ts';
+import { Growth } from './growth.ts';
+import { openKey } from './key-changes.ts';
+import { KeyBrowser } from './keys.ts';
+import { NodeReports } from './node-reports.ts';
+import { locksOf, overviewOf } from './processes.ts';
+import { jobsOf, queuesOf, schedulePageOf } from './queues.ts';
 
 const prefix = { ...anyText, default: '' };
 const from = optional(anyText);

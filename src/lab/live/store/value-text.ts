@@ -2,7 +2,7 @@
  * Formats values for the dashboard, in the notation of `util.inspect`. The console and the Store
  * view both use these functions, so a value looks the same in either.
  */
-import { inspectText } from '../../../base/print/inspect-text.js';
+import { inspectText } from '../../../base/print/inspect-text.ts';
 
 const previewLengthMax = 200;
 const oneLine = { breakLength: Infinity, compact: true };

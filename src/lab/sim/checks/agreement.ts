@@ -3,10 +3,10 @@
  * it has one leader, all nodes have the same log and state, and no request is pending. If it has
  * not converged, the check says why.
  */
-import { counted } from '../../../base/format/figures.js';
-import { isMember } from '../../../raft/configuration.js';
-import type { SimClient } from '../client.js';
-import type { SimNode } from '../node.js';
+import { counted } from '../../../base/format/figures.ts';
+import { isMember } from '../../../raft/configuration.ts';
+import type { SimClient } from '../client.ts';
+import type { SimNode } from '../node.ts';
 
 /** Returns the leader with the highest term among `nodes`, or `undefined` if none is a leader. */
 export function leaderOf(nodes: readonly SimNode[]): SimNode | undefined {

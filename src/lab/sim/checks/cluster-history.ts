@@ -8,8 +8,8 @@
  * term, mismatched logs, a leader that lacks a committed entry, a committed entry that changes, and
  * different states after the same entry.
  */
-import type { Entry } from '../../../raft/index.js';
-import type { StoredLog } from '../../../storage/storage.js';
+import type { Entry } from '../../../raft/index.ts';
+import type { StoredLog } from '../../../storage/storage.ts';
 
 /** Reports a violation: the name of the invariant, and a description of what happened. */
 export type Report = (invariant: string, text: string) => void;

@@ -10,9 +10,9 @@
  * An _operator_ is whoever requests a change. In a joint configuration, `voters` are the new voters
  * and `outgoing` are the old ones.
  */
-import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
-import type { SimNode } from '../node.js';
-import type { ClusterHistory, Report } from './cluster-history.js';
+import type { Configuration, Entry, RaftMembership } from '../../../raft/index.ts';
+import type { SimNode } from '../node.ts';
+import type { ClusterHistory, Report } from './cluster-history.ts';
 
 /** A tracked configuration entry. The initial configuration has index 0. */
 interface TrackedConfiguration extends RaftMembership {

@@ -8,15 +8,15 @@
  * check inspects only what the iteration changed, so the checks are cheap enough to run all the
  * time.
  */
-import { isMember } from '../../../raft/configuration.js';
-import type { Entry, Message } from '../../../raft/index.js';
-import { decodeMessage, messageCode } from '../../../replica/wire.js';
-import type { Records } from '../../../state-machine/keys/records.js';
-import type { StoredLog } from '../../../storage/storage.js';
-import type { SimFrame } from '../inbox.js';
-import type { SimNode } from '../node.js';
-import { ClusterHistory, type Report } from './cluster-history.js';
-import { Configurations, type ConfigurationsOptions } from './configurations.js';
+import { isMember } from '../../../raft/configuration.ts';
+import type { Entry, Message } from '../../../raft/index.ts';
+import { decodeMessage, messageCode } from '../../../replica/wire.ts';
+import type { Records } from '../../../state-machine/keys/records.ts';
+import type { StoredLog } from '../../../storage/storage.ts';
+import type { SimFrame } from '../inbox.ts';
+import type { SimNode } from '../node.ts';
+import { ClusterHistory, type Report } from './cluster-history.ts';
+import { Configurations, type ConfigurationsOptions } from './configurations.ts';
 
 /** The state of a node at the end of its previous loop iteration. */
 interface LastTurn {

@@ -2,8 +2,8 @@
  * The simulator's leak check. After every call of a run has completed, clients and nodes must not
  * retain any state for those calls: no pending requests, readers, watches, leases or locks.
  */
-import type { SimClient } from '../client.js';
-import type { SimNode } from '../node.js';
+import type { SimClient } from '../client.ts';
+import type { SimNode } from '../node.ts';
 
 /** Describes the first internal table that is not empty, or returns `undefined` if all are. */
 export function leftovers(

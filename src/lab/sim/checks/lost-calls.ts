@@ -14,10 +14,10 @@
  * session table or a short request timeout.
  */
 
-import { counted } from '../../../base/format/figures.js';
-import type { PlannedFault } from '../../faults/fault.js';
-import { boundsOf, simBounds } from '../bounds.js';
-import type { Scenario } from '../scenario.js';
+import { counted } from '../../../base/format/figures.ts';
+import type { PlannedFault } from '../../faults/fault.ts';
+import { boundsOf, simBounds } from '../bounds.ts';
+import type { Scenario } from '../scenario.ts';
 
 /** Statistics on how the calls of a run completed. */
 export interface EndedCalls {

@@ -3,11 +3,11 @@
  * that it receives to the run's history. This tells the linearizability checker the order in which
  * writes took effect, so that it can check the store as a whole instead of key by key.
  */
-import { Caller } from '../../faults/caller.js';
-import type { OperationResponse } from '../../faults/request.js';
-import { keysEnd } from '../../faults/workload.js';
-import type { SimClient } from '../client.js';
-import type { HistoryWriter } from '../process.js';
+import { Caller } from '../../faults/caller.ts';
+import type { OperationResponse } from '../../faults/request.ts';
+import { keysEnd } from '../../faults/workload.ts';
+import type { SimClient } from '../client.ts';
+import type { HistoryWriter } from '../process.ts';
 
 const watchTimeoutMs = 1_000;
 

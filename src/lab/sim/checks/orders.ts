@@ -7,12 +7,12 @@
  * at all, and the outcome reported to the caller must be true. The list is _settled_ when no change
  * is in progress or waiting for cleanup.
  */
-import type { MemberList } from '../../../cluster/membership/member-list.js';
-import type { MembershipRecord } from '../../../cluster/membership/membership-record.js';
-import { membersOf, votersOf } from '../../../raft/configuration.js';
-import type { Configuration } from '../../../raft/index.js';
-import { leadsTo, type Order } from '../coordinator/order.js';
-import type { World } from '../world.js';
+import type { MemberList } from '../../../cluster/membership/member-list.ts';
+import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
+import { membersOf, votersOf } from '../../../raft/configuration.ts';
+import type { Configuration } from '../../../raft/index.ts';
+import { leadsTo, type Order } from '../coordinator/order.ts';
+import type { World } from '../world.ts';
 
 /** One membership call, with its actual and its reported outcome. */
 export interface OrderRecord {

@@ -6,10 +6,10 @@
  * The call stays open in the history until `settle()` gives a result, which is then recorded as its
  * response. The linearizability checker thereby verifies `settle()` too.
  */
-import type { OperationResponse } from '../../faults/request.js';
-import type { UnknownOutcome } from '../../faults/unknown-outcome.js';
-import type { SimClient } from '../client.js';
-import type { World } from '../world.js';
+import type { OperationResponse } from '../../faults/request.ts';
+import type { UnknownOutcome } from '../../faults/unknown-outcome.ts';
+import type { SimClient } from '../client.ts';
+import type { World } from '../world.ts';
 
 /** A call whose outcome is not known yet. */
 export interface OpenCall {

@@ -3,12 +3,12 @@
  * The history is split into independent parts, and the search in each has a fixed budget of steps.
  * If a search exhausts its budget, the verdict is `unknown`.
  */
-import type { HistoryEvent } from '../../check/event.js';
-import { fullLabelOf } from '../../check/label.js';
-import { type Operation, operationsOf } from '../../check/operation.js';
-import { checkPart, partsOf, problemOf } from '../../check/part.js';
-import type { Verdict } from '../../check/search.js';
-import { VirtualTime } from '../virtual-time.js';
+import type { HistoryEvent } from '../../check/event.ts';
+import { fullLabelOf } from '../../check/label.ts';
+import { type Operation, operationsOf } from '../../check/operation.ts';
+import { checkPart, partsOf, problemOf } from '../../check/part.ts';
+import type { Verdict } from '../../check/search.ts';
+import { VirtualTime } from '../virtual-time.ts';
 
 export interface HistoryVerdict {
   readonly verdict: Verdict;

@@ -8,18 +8,18 @@
  * quorum.
  */
 
-import type { Prng } from '../../../base/prng.js';
-import { MemberChanges } from '../../../cluster/membership/member-changes.js';
-import { MemberList } from '../../../cluster/membership/member-list.js';
-import { resolve, type Selector } from '../../../network/selector.js';
-import type { MemberChange } from '../../../raft/index.js';
-import { hasQuorum } from '../../../raft/quorum.js';
-import { OrderChecks } from '../checks/orders.js';
-import type { SimulatedCluster } from '../cluster.js';
-import { FileDisk } from '../disk/file-disk.js';
-import { CoordinatorThread } from './coordinator-thread.js';
-import { MembershipDisk } from './membership-disk.js';
-import { SimulatedHost } from './simulated-host.js';
+import type { Prng } from '../../../base/prng.ts';
+import { MemberChanges } from '../../../cluster/membership/member-changes.ts';
+import { MemberList } from '../../../cluster/membership/member-list.ts';
+import { resolve, type Selector } from '../../../network/selector.ts';
+import type { MemberChange } from '../../../raft/index.ts';
+import { hasQuorum } from '../../../raft/quorum.ts';
+import { OrderChecks } from '../checks/orders.ts';
+import type { SimulatedCluster } from '../cluster.ts';
+import { FileDisk } from '../disk/file-disk.ts';
+import { CoordinatorThread } from './coordinator-thread.ts';
+import { MembershipDisk } from './membership-disk.ts';
+import { SimulatedHost } from './simulated-host.ts';
 
 /** The objects that exist for one run of the process. */
 export interface Run {

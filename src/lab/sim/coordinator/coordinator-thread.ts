@@ -6,9 +6,9 @@
  * Freezing the thread postpones its timers. Killing it stops them permanently, so pending
  * operations never resume and no cleanup code runs, just as when a real process is killed.
  */
-import type { Prng } from '../../../base/prng.js';
-import { type Clock, sleep, type Timer } from '../../../base/time/clock.js';
-import type { World } from '../world.js';
+import type { Prng } from '../../../base/prng.ts';
+import { type Clock, sleep, type Timer } from '../../../base/time/clock.ts';
+import type { World } from '../world.ts';
 
 export class CoordinatorThread implements Clock {
   /** Called at each _step_: a point at which the coordinator waits for a node or a disk. */

@@ -8,18 +8,18 @@
  * inject I/O errors or kill the process between any two steps.
  */
 import { join, resolve } from 'node:path';
-import { optionError } from '../../../base/options/options.js';
-import { clustersIn } from '../../../cluster/directories/found-clusters.js';
-import type { Directories } from '../../../cluster/directories/layout.js';
-import { MembershipRecorder } from '../../../cluster/directories/membership-recorder.js';
-import { surveyOf } from '../../../cluster/directories/survey.js';
-import type { MemberDirectories } from '../../../cluster/membership/host.js';
-import { identityPath, readIdentity, writeIdentity } from '../../../storage/directory/identity.js';
-import type { StoredMembership } from '../../../storage/directory/members-file.js';
-import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';
-import { dataFormat } from '../../../storage/format.js';
-import { SimulatedDisk } from '../disk/simulated-disk.js';
-import type { CoordinatorThread } from './coordinator-thread.js';
+import { optionError } from '../../../base/options/options.ts';
+import { clustersIn } from '../../../cluster/directories/found-clusters.ts';
+import type { Directories } from '../../../cluster/directories/layout.ts';
+import { MembershipRecorder } from '../../../cluster/directories/membership-recorder.ts';
+import { surveyOf } from '../../../cluster/directories/survey.ts';
+import type { MemberDirectories } from '../../../cluster/membership/host.ts';
+import { identityPath, readIdentity, writeIdentity } from '../../../storage/directory/identity.ts';
+import type { StoredMembership } from '../../../storage/directory/members-file.ts';
+import { FaultyFileSystem } from '../../../storage/file-system/faulty.ts';
+import { dataFormat } from '../../../storage/format.ts';
+import { SimulatedDisk } from '../disk/simulated-disk.ts';
+import type { CoordinatorThread } from './coordinator-thread.ts';
 
 const home = resolve('/simulated');
 const clusterId = 'simulated';

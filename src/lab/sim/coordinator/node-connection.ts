@@ -6,18 +6,18 @@
  * As between real threads, the calls to one node stay in order, wait while the node is paused or
  * blocked on its disk, and are executed even if the caller has given up.
  */
-import { nodeDown } from '../../../actor/request-errors.js';
-import { CallDeadline } from '../../../base/time/call-deadline.js';
-import { timedOut } from '../../../base/time/waiting.js';
-import type { CallLimit, ChangeCallName } from '../../../cluster/membership/host.js';
-import { votersAfter } from '../../../cluster/membership/plan.js';
-import type { MemberChange } from '../../../raft/index.js';
-import type { BootedReplica } from '../../../replica/boot.js';
-import type { ChangeCondition, ChangeResult } from '../../../replica/membership/leader-changes.js';
-import type { NodeCall } from '../../../replica/node/node-calls.js';
-import type { SimNode } from '../node.js';
-import type { World } from '../world.js';
-import type { CoordinatorThread } from './coordinator-thread.js';
+import { nodeDown } from '../../../actor/request-errors.ts';
+import { CallDeadline } from '../../../base/time/call-deadline.ts';
+import { timedOut } from '../../../base/time/waiting.ts';
+import type { CallLimit, ChangeCallName } from '../../../cluster/membership/host.ts';
+import { votersAfter } from '../../../cluster/membership/plan.ts';
+import type { MemberChange } from '../../../raft/index.ts';
+import type { BootedReplica } from '../../../replica/boot.ts';
+import type { ChangeCondition, ChangeResult } from '../../../replica/membership/leader-changes.ts';
+import type { NodeCall } from '../../../replica/node/node-calls.ts';
+import type { SimNode } from '../node.ts';
+import type { World } from '../world.ts';
+import type { CoordinatorThread } from './coordinator-thread.ts';
 
 export type Call = { [Name in ChangeCallName]: NodeCall<Name> }[ChangeCallName];
 

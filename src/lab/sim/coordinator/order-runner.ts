@@ -8,14 +8,14 @@
  * the faults have ended, `finish` checks that those outcomes were true and that the membership can
  * still be changed.
  */
-import { isRaftError, RaftError } from '../../../base/errors.js';
-import type { Selector } from '../../../network/selector.js';
-import type { FaultSpec } from '../../faults/fault.js';
-import { Nemesis } from '../../faults/nemesis.js';
-import type { OrderRecord } from '../checks/orders.js';
-import type { SimulatedCluster } from '../cluster.js';
-import { CoordinatedProcess, type Run } from './coordinated-process.js';
-import { carryOut, type Order, type PlannedOrder, type StepFault } from './order.js';
+import { isRaftError, RaftError } from '../../../base/errors.ts';
+import type { Selector } from '../../../network/selector.ts';
+import type { FaultSpec } from '../../faults/fault.ts';
+import { Nemesis } from '../../faults/nemesis.ts';
+import type { OrderRecord } from '../checks/orders.ts';
+import type { SimulatedCluster } from '../cluster.ts';
+import { CoordinatedProcess, type Run } from './coordinated-process.ts';
+import { carryOut, type Order, type PlannedOrder, type StepFault } from './order.ts';
 
 /**
  * Advances the simulation while `isWaiting` returns true, for at most the cluster's recovery time

@@ -8,13 +8,13 @@
  * disk.
  */
 
-import { assertNever } from '../../../base/errors.js';
-import type { MemberChanges } from '../../../cluster/membership/member-changes.js';
-import type { ChangeLimit } from '../../../cluster/membership/options.js';
-import type { Selector } from '../../../network/selector.js';
-import { membersOf } from '../../../raft/configuration.js';
-import type { Configuration } from '../../../raft/index.js';
-import type { FaultSpec } from '../../faults/fault.js';
+import { assertNever } from '../../../base/errors.ts';
+import type { MemberChanges } from '../../../cluster/membership/member-changes.ts';
+import type { ChangeLimit } from '../../../cluster/membership/options.ts';
+import type { Selector } from '../../../network/selector.ts';
+import { membersOf } from '../../../raft/configuration.ts';
+import type { Configuration } from '../../../raft/index.ts';
+import type { FaultSpec } from '../../faults/fault.ts';
 
 /** One call to a membership method of `Cluster`. `promote` applies to the oldest learner. */
 export type Order =

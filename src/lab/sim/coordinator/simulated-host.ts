@@ -6,21 +6,21 @@
  *
  * Each start of the simulated process gets a new instance.
  */
-import { nodeDown } from '../../../actor/request-errors.js';
+import { nodeDown } from '../../../actor/request-errors.ts';
 import type {
   ChangeHost,
   HostStatus,
   MemberDirectories,
-} from '../../../cluster/membership/host.js';
-import type { MemberList, ReportedMembership } from '../../../cluster/membership/member-list.js';
-import type { Selector } from '../../../network/selector.js';
-import type { NodeState } from '../../../status/status.js';
-import { logLostError } from '../../../storage/storage-error.js';
-import { leaderOf } from '../checks/agreement.js';
-import type { SimNode } from '../node.js';
-import type { World } from '../world.js';
-import type { CoordinatorThread } from './coordinator-thread.js';
-import { type Call, NodeConnection } from './node-connection.js';
+} from '../../../cluster/membership/host.ts';
+import type { MemberList, ReportedMembership } from '../../../cluster/membership/member-list.ts';
+import type { Selector } from '../../../network/selector.ts';
+import type { NodeState } from '../../../status/status.ts';
+import { logLostError } from '../../../storage/storage-error.ts';
+import { leaderOf } from '../checks/agreement.ts';
+import type { SimNode } from '../node.ts';
+import type { World } from '../world.ts';
+import type { CoordinatorThread } from './coordinator-thread.ts';
+import { type Call, NodeConnection } from './node-connection.ts';
 
 export interface SimulatedHostOptions {
   readonly world: World;

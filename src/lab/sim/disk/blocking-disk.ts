@@ -3,8 +3,8 @@
  * node. Messages that arrive in the meantime are handled together and share the next sync.
  * Benchmarks that run in virtual time use it to model the cost of durability.
  */
-import type { Storage } from '../../../storage/index.js';
-import { MemoryDisk } from './disk.js';
+import type { Storage } from '../../../storage/index.ts';
+import { MemoryDisk } from './disk.ts';
 
 export class BlockingDisk extends MemoryDisk {
   override open(): Storage {

@@ -4,15 +4,15 @@
  * `MemoryDisk`.
  */
 
-import type { Prng } from '../../../base/prng.js';
-import { boundsOf } from '../bounds.js';
-import type { Report } from '../checks/cluster-history.js';
-import { diskSizesOf, type ScenarioOptions } from '../scenario.js';
-import type { VirtualTime } from '../virtual-time.js';
-import { BlockingDisk } from './blocking-disk.js';
-import { type Disk, MemoryDisk } from './disk.js';
-import { FileDisk } from './file-disk.js';
-import type { StorageObserver } from './storage-incarnation.js';
+import type { Prng } from '../../../base/prng.ts';
+import { boundsOf } from '../bounds.ts';
+import type { Report } from '../checks/cluster-history.ts';
+import { diskSizesOf, type ScenarioOptions } from '../scenario.ts';
+import type { VirtualTime } from '../virtual-time.ts';
+import { BlockingDisk } from './blocking-disk.ts';
+import { type Disk, MemoryDisk } from './disk.ts';
+import { FileDisk } from './file-disk.ts';
+import type { StorageObserver } from './storage-incarnation.ts';
 
 export interface DiskParts {
   readonly nodeId: string;

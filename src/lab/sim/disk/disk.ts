@@ -11,7 +11,7 @@
  * system.
  */
 
-import { growMemory } from '../../../base/memory/lazy-memory.js';
+import { growMemory } from '../../../base/memory/lazy-memory.ts';
 import {
   createMemory,
   type MemoryStorageBuffers,
@@ -20,9 +20,9 @@ import {
   type Storage,
   type StoredLog,
   saveSnapshot,
-} from '../../../storage/index.js';
-import type { VirtualTime } from '../virtual-time.js';
-import { StorageIncarnation, type StorageObserver } from './storage-incarnation.js';
+} from '../../../storage/index.ts';
+import type { VirtualTime } from '../virtual-time.ts';
+import { StorageIncarnation, type StorageObserver } from './storage-incarnation.ts';
 
 export interface DiskSizes {
   readonly logBytesMax: number;

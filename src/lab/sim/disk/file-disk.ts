@@ -10,17 +10,17 @@
  * it with what each restart recovers. A node must reject a directory that has lost durable data,
  * and must accept an intact one.
  */
-import { isRaftError, RaftError } from '../../../base/errors.js';
-import type { Prng } from '../../../base/prng.js';
-import type { StorageLimits } from '../../../storage/bounds.js';
-import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.js';
-import { openFileStorage, type Storage } from '../../../storage/index.js';
-import { recoverState } from '../../../storage/recovery.js';
-import type { Report } from '../checks/cluster-history.js';
-import type { Disk, DiskSizes } from './disk.js';
-import { SimulatedDisk } from './simulated-disk.js';
-import { StorageIncarnation, type StorageObserver, type Write } from './storage-incarnation.js';
-import { StorageSummary, SummaryHistory } from './storage-summary.js';
+import { isRaftError, RaftError } from '../../../base/errors.ts';
+import type { Prng } from '../../../base/prng.ts';
+import type { StorageLimits } from '../../../storage/bounds.ts';
+import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.ts';
+import { openFileStorage, type Storage } from '../../../storage/index.ts';
+import { recoverState } from '../../../storage/recovery.ts';
+import type { Report } from '../checks/cluster-history.ts';
+import type { Disk, DiskSizes } from './disk.ts';
+import { SimulatedDisk } from './simulated-disk.ts';
+import { StorageIncarnation, type StorageObserver, type Write } from './storage-incarnation.ts';
+import { StorageSummary, SummaryHistory } from './storage-summary.ts';
 
 export interface FileDiskOptions {
   readonly nodeId: string;

@@ -11,8 +11,8 @@
  */
 
 import { basename, dirname } from 'node:path';
-import type { Prng } from '../../../base/prng.js';
-import type { FileSystem, OpenFile } from '../../../storage/file-system/file-system.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { FileSystem, OpenFile } from '../../../storage/file-system/file-system.ts';
 
 /** The unit that a disk writes atomically, in bytes. */
 export const sectorBytes = 512;

@@ -9,15 +9,15 @@
  *     replica ──write──> this incarnation's storage           (what the node sees)
  *                  └───> unsynced writes ──sync──> mirror     (what is durable)
  */
-import { isRaftError } from '../../../base/errors.js';
-import type { Entry } from '../../../raft/index.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Entry } from '../../../raft/index.ts';
 import type {
   Snapshot,
   SnapshotName,
   SnapshotSink,
   Storage,
   StoredLog,
-} from '../../../storage/index.js';
+} from '../../../storage/index.ts';
 
 /** Callbacks through which the invariant checks observe a node's storage. */
 export interface StorageObserver {

@@ -6,9 +6,9 @@
  * A `StorageSummary` holds the current term, the vote, the snapshot's position, and the index and
  * term of each log entry. It follows the rules of `Storage`, but keeps no payloads.
  */
-import type { Entry, HardState } from '../../../raft/index.js';
-import type { SnapshotName, StorageResult, StoredLog } from '../../../storage/index.js';
-import type { Mirror, Write } from './storage-incarnation.js';
+import type { Entry, HardState } from '../../../raft/index.ts';
+import type { SnapshotName, StorageResult, StoredLog } from '../../../storage/index.ts';
+import type { Mirror, Write } from './storage-incarnation.ts';
 
 export class StorageSummary implements Mirror {
   hardState: HardState = { currentTerm: 0 };

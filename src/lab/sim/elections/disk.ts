@@ -3,7 +3,7 @@
  * Nothing is actually stored. The disk only computes when each batch of the Raft core's output
  * becomes durable, and holds back the messages that must not be sent before then.
  */
-import type { OutboundMessage, Ready } from '../../../raft/index.js';
+import type { OutboundMessage, Ready } from '../../../raft/index.ts';
 
 /** A batch of the core's output that is waiting to become durable. */
 interface PendingBatch {

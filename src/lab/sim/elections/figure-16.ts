@@ -6,8 +6,8 @@
  * The main variants run without and with PreVote. The others each change one assumption, to show
  * how much the results depend on it.
  */
-import { Prng } from '../../../base/prng.js';
-import { type ElectionSetup, type ElectionTrial, electionTrials } from './trial.js';
+import { Prng } from '../../../base/prng.ts';
+import { type ElectionSetup, type ElectionTrial, electionTrials } from './trial.ts';
 
 /** A range of election timeouts in ms, such as `150–300`. */
 export type Range = `${number}–${number}`;

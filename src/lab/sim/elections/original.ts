@@ -4,7 +4,7 @@
  * Computed from `raw/usableFormat.csv` in https://github.com/heidihoward/ocaml-raft-data
  * (MIT licence, copyright 2014 Heidi Howard), which has 1,000 trials for each of these ranges.
  */
-import type { Range } from './figure-16.js';
+import type { Range } from './figure-16.ts';
 
 export interface Quantile {
   readonly percentile: number;

@@ -12,10 +12,10 @@
  * before it sends RequestVote, and each voter persists its own before it responds (Figure 2).
  */
 
-import type { Prng } from '../../../base/prng.js';
-import { Network } from '../../../network/network.js';
-import { type Message, type NodeId, type OutboundMessage, Raft } from '../../../raft/index.js';
-import { Disk } from './disk.js';
+import type { Prng } from '../../../base/prng.ts';
+import { Network } from '../../../network/network.ts';
+import { type Message, type NodeId, type OutboundMessage, Raft } from '../../../raft/index.ts';
+import { Disk } from './disk.ts';
 
 export interface ElectionSetup {
   /** The range of the election timeout. */

@@ -2,8 +2,8 @@
  * The target membership of a simulated operator (an agent that changes the cluster's members during
  * a simulator run), and the Raft membership changes that are still needed to reach it.
  */
-import { isMember } from '../../../raft/configuration.js';
-import type { Configuration, MemberChange } from '../../../raft/index.js';
+import { isMember } from '../../../raft/configuration.ts';
+import type { Configuration, MemberChange } from '../../../raft/index.ts';
 
 /**
  * The desired roles of some nodes; `gone` lists those to remove. Nodes that are not listed keep

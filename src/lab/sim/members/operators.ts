@@ -9,19 +9,19 @@
  * keeps using that leader even after it has been deposed.
  */
 
-import { RaftError } from '../../../base/errors.js';
-import type { Prng } from '../../../base/prng.js';
-import { votersAfter, votersMax } from '../../../cluster/membership/plan.js';
-import type { MemberChange } from '../../../raft/index.js';
-import { hasQuorum } from '../../../raft/quorum.js';
-import { slotsMax } from '../../../state-machine/memory/published.js';
-import type { ChangeFault } from '../../faults/change.js';
-import { leaderOf } from '../checks/agreement.js';
-import type { Invariants } from '../checks/invariants.js';
-import type { SimEnvironment } from '../environment.js';
-import type { SimNode } from '../node.js';
-import { type Goal, stepsTo } from './goal.js';
-import type { NodeSlots } from './slots.js';
+import { RaftError } from '../../../base/errors.ts';
+import type { Prng } from '../../../base/prng.ts';
+import { votersAfter, votersMax } from '../../../cluster/membership/plan.ts';
+import type { MemberChange } from '../../../raft/index.ts';
+import { hasQuorum } from '../../../raft/quorum.ts';
+import { slotsMax } from '../../../state-machine/memory/published.ts';
+import type { ChangeFault } from '../../faults/change.ts';
+import { leaderOf } from '../checks/agreement.ts';
+import type { Invariants } from '../checks/invariants.ts';
+import type { SimEnvironment } from '../environment.ts';
+import type { SimNode } from '../node.ts';
+import { type Goal, stepsTo } from './goal.ts';
+import type { NodeSlots } from './slots.ts';
 
 /**
  * An actor id that no node or client uses. Marking it as waiting keeps the nodes sending heartbeats

@@ -12,16 +12,16 @@ import {
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../../../base/memory/member-table.js';
-import type { RaftMembership } from '../../../raft/index.js';
-import { MemoryView } from '../../../state-machine/memory/memory.js';
+} from '../../../base/memory/member-table.ts';
+import type { RaftMembership } from '../../../raft/index.ts';
+import { MemoryView } from '../../../state-machine/memory/memory.ts';
 import {
   inheritPromises,
   publishedBytes,
   slotsMax,
-} from '../../../state-machine/memory/published.js';
-import type { MemorySource } from '../../../state-machine/reader.js';
-import type { SimNode } from '../node.js';
+} from '../../../state-machine/memory/published.ts';
+import type { MemorySource } from '../../../state-machine/reader.ts';
+import type { SimNode } from '../node.ts';
 
 export class NodeSlots {
   readonly table: MemberTable;

@@ -10,12 +10,12 @@
  * expiry time, but by no more than the size of the jump.
  */
 
-import type { RevisionChanges, StoreEntry } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { listOf, longTimeout, markOf, type Program } from './program.js';
-import { Watcher } from './watcher.js';
+import type { RevisionChanges, StoreEntry } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { listOf, longTimeout, markOf, type Program } from './program.ts';
+import { Watcher } from './watcher.ts';
 
 interface Write {
   readonly calledMs: number;

@@ -5,10 +5,10 @@
  * delivered every acknowledged write in its range.
  */
 
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import { longTimeout, markOf, type Program } from './program.js';
-import { type Acknowledged, Watcher } from './watcher.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import { longTimeout, markOf, type Program } from './program.ts';
+import { type Acknowledged, Watcher } from './watcher.ts';
 
 const keysMax = 8;
 

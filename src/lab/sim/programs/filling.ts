@@ -6,9 +6,9 @@
  * must work while it is full, and writes must succeed again afterwards.
  */
 
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import { isRejected, listOf, longTimeout, type Program } from './program.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import { isRejected, listOf, longTimeout, type Program } from './program.ts';
 
 const range = { prefix: 'file/' } as const;
 /** An upper estimate of the bytes that a key uses in addition to its value. */

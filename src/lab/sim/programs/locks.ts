@@ -7,12 +7,12 @@
  * timeout, and that locks never appear as keys.
  */
 
-import type { Lock } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { listOf, longTimeout, type Program } from './program.js';
-import { Watcher } from './watcher.js';
+import type { Lock } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { listOf, longTimeout, type Program } from './program.ts';
+import { Watcher } from './watcher.ts';
 
 interface Holder {
   readonly lock: Lock;

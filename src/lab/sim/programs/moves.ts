@@ -3,9 +3,9 @@
  * loop adds keys under `todo/`, while two workers repeatedly move the first few to their own
  * prefixes under `doing/`. No key may be moved twice, duplicated or lost.
  */
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import { listOf, longTimeout, type Program } from './program.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import { listOf, longTimeout, type Program } from './program.ts';
 
 const once = 'a key is moved once';
 

@@ -5,9 +5,9 @@
  * acknowledged payment must not be lost.
  */
 
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import { listOf, longTimeout, type Program } from './program.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import { listOf, longTimeout, type Program } from './program.ts';
 
 const once = 'a named write happens once';
 

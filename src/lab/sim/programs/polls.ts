@@ -5,10 +5,10 @@
  * calls.
  */
 
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { longTimeout, type Program } from './program.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { longTimeout, type Program } from './program.ts';
 
 type Poll = (store: Client, name: string, signal: AbortSignal) => Promise<unknown>;
 

@@ -10,13 +10,13 @@
  * - After `healed` resolves, the cluster has recovered, and every call must succeed.
  */
 
-import { isRaftError, type RaftError } from '../../../base/errors.js';
-import type { Prng } from '../../../base/prng.js';
-import { sleep } from '../../../base/time/clock.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import type { PlannedProgram } from '../scenario.js';
-import type { World } from '../world.js';
+import { isRaftError, type RaftError } from '../../../base/errors.ts';
+import type { Prng } from '../../../base/prng.ts';
+import { sleep } from '../../../base/time/clock.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import type { PlannedProgram } from '../scenario.ts';
+import type { World } from '../world.ts';
 
 /** The state that all programs of a run share. */
 export interface ProgramContext {

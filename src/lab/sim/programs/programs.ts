@@ -3,20 +3,20 @@
  * store like an application and report any wrong response as an invariant violation. An unexpected
  * error thrown by a program counts as a violation too.
  */
-import type { PlannedProgram } from '../scenario.js';
-import type { World } from '../world.js';
-import { deadlines } from './deadlines.js';
-import { feed } from './feed.js';
-import { filling } from './filling.js';
-import { locks } from './locks.js';
-import { moves } from './moves.js';
-import { payments } from './payments.js';
-import { polls } from './polls.js';
-import { Program, type ProgramContext } from './program.js';
-import { queue } from './queue.js';
-import { steady } from './steady.js';
-import { sweeps } from './sweeps.js';
-import { table } from './table.js';
+import type { PlannedProgram } from '../scenario.ts';
+import type { World } from '../world.ts';
+import { deadlines } from './deadlines.ts';
+import { feed } from './feed.ts';
+import { filling } from './filling.ts';
+import { locks } from './locks.ts';
+import { moves } from './moves.ts';
+import { payments } from './payments.ts';
+import { polls } from './polls.ts';
+import { Program, type ProgramContext } from './program.ts';
+import { queue } from './queue.ts';
+import { steady } from './steady.ts';
+import { sweeps } from './sweeps.ts';
+import { table } from './table.ts';
 
 const byKind: Readonly<Record<PlannedProgram['kind'], (program: Program) => Promise<void>>> = {
   feed,

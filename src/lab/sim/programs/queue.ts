@@ -7,11 +7,11 @@
  * This workload is unrelated to the job queue.
  */
 
-import type { Lock } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { longTimeout, type Program } from './program.js';
+import type { Lock } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { longTimeout, type Program } from './program.ts';
 
 /** `ttlMs` is how long a lock may outlive its process. */
 const lockOptions = { ...longTimeout, ttlMs: 500 } as const;

@@ -7,10 +7,10 @@
  * A _witness_ on another thread makes one write at a time. Its first success shows when the cluster
  * was able to serve again.
  */
-import { isRaftError, type RaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { isRejected, listOf, longTimeout, type Program } from './program.js';
+import { isRaftError, type RaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { isRejected, listOf, longTimeout, type Program } from './program.ts';
 
 type Call = (store: Client, key: string, timeoutMs: number) => Promise<unknown>;
 

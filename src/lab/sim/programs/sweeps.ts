@@ -7,12 +7,12 @@
  * read of shared memory (`peek`) may see only part of it.
  */
 
-import type { ReadOptions, RevisionChanges, SetOptions } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { longTimeout, type Program } from './program.js';
-import { Watcher } from './watcher.js';
+import type { ReadOptions, RevisionChanges, SetOptions } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { longTimeout, type Program } from './program.ts';
+import { Watcher } from './watcher.ts';
 
 interface Group {
   readonly prefix: string;

@@ -4,12 +4,12 @@
  * show the table as it was at a single revision.
  */
 
-import type { StoreEntry } from '../../../api/store.js';
-import { isRaftError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
-import type { SimClient } from '../client.js';
-import { longTimeout, markOf, type Program } from './program.js';
-import { type Acknowledged, checkCompaction } from './watcher.js';
+import type { StoreEntry } from '../../../api/store.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
+import type { SimClient } from '../client.ts';
+import { longTimeout, markOf, type Program } from './program.ts';
+import { type Acknowledged, checkCompaction } from './watcher.ts';
 
 /** The result of one scan, with each value reduced to its unique number. */
 interface Scan {

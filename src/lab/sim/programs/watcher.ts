@@ -5,10 +5,10 @@
  * It reports a violation if revisions arrive out of order, if a key's version skips a number, or if
  * an acknowledged write is never delivered.
  */
-import type { Change, RevisionChanges } from '../../../api/store.js';
-import { isRaftError, type RaftError } from '../../../base/errors.js';
-import type { SimClient } from '../client.js';
-import { markOf, type Program } from './program.js';
+import type { Change, RevisionChanges } from '../../../api/store.ts';
+import { isRaftError, type RaftError } from '../../../base/errors.ts';
+import type { SimClient } from '../client.ts';
+import { markOf, type Program } from './program.ts';
 
 /** An acknowledged write. `mark` is the unique number in its value. */
 export interface Acknowledged {

@@ -6,13 +6,13 @@
  * from the loop iteration in which the replayed sender sends the message again, and the two are
  * matched by the message's contents.
  */
-import type { Frame } from '../../../actor/mailbox/mailbox.js';
-import type { ActorId } from '../../../actor/space.js';
-import type { BootedReplica } from '../../../replica/boot.js';
-import type { BeginRecord } from '../../../replica/input-log/input-log.js';
-import type { StoredLog } from '../../../storage/storage.js';
-import type { RecordedEvent, Recording } from '../../recording/recording.js';
-import { describeFrame, Probe } from './probe.js';
+import type { Frame } from '../../../actor/mailbox/mailbox.ts';
+import type { ActorId } from '../../../actor/space.ts';
+import type { BootedReplica } from '../../../replica/boot.ts';
+import type { BeginRecord } from '../../../replica/input-log/input-log.ts';
+import type { StoredLog } from '../../../storage/storage.ts';
+import type { RecordedEvent, Recording } from '../../recording/recording.ts';
+import { describeFrame, Probe } from './probe.ts';
 
 /** One replayed loop iteration of a node. */
 export interface PlayedTurn {

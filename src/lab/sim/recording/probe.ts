@@ -6,22 +6,22 @@
  * what it saw before, and records changes of state, log, membership and leadership. The caller also
  * reports when each message between nodes is sent and when it arrives.
  */
-import type { Frame } from '../../../actor/mailbox/mailbox.js';
-import type { BootedReplica } from '../../../replica/boot.js';
-import { tailOf } from '../../../replica/log-tail.js';
-import { decodeMessage, frameName } from '../../../replica/wire.js';
-import type { StoredLog } from '../../../storage/storage.js';
-import { RecordingBuffer } from '../../recording/buffer.js';
-import { type MemberLists, membersEvent, membershipStatusOf } from '../../recording/members.js';
+import type { Frame } from '../../../actor/mailbox/mailbox.ts';
+import type { BootedReplica } from '../../../replica/boot.ts';
+import { tailOf } from '../../../replica/log-tail.ts';
+import { decodeMessage, frameName } from '../../../replica/wire.ts';
+import type { StoredLog } from '../../../storage/storage.ts';
+import { RecordingBuffer } from '../../recording/buffer.ts';
+import { type MemberLists, membersEvent, membershipStatusOf } from '../../recording/members.ts';
 import type {
   MembersEvent,
   MessageEvent,
   NodeEvent,
   RecordedEvent,
   Recording,
-} from '../../recording/recording.js';
-import { voteRejectionEvents } from '../../recording/vote-rejections.js';
-import { describeMessage } from '../trace.js';
+} from '../../recording/recording.ts';
+import { voteRejectionEvents } from '../../recording/vote-rejections.ts';
+import { describeMessage } from '../trace.ts';
 
 /** The current state of a node. `booted` is `undefined` while the node is down. */
 export interface SeenNode {

@@ -3,12 +3,12 @@
  * recording contains every message, fault and client call, from the first start of a node to the
  * final verdict on linearizability.
  */
-import { operationsOf } from '../../check/operation.js';
-import { callEvents, loadEvents } from '../../recording/events.js';
-import type { Recording, VerdictEvent } from '../../recording/recording.js';
-import type { Scenario } from '../scenario.js';
-import { type RunResult, runScenario, type TraceOptions } from '../simulation.js';
-import { Probe } from './probe.js';
+import { operationsOf } from '../../check/operation.ts';
+import { callEvents, loadEvents } from '../../recording/events.ts';
+import type { Recording, VerdictEvent } from '../../recording/recording.ts';
+import type { Scenario } from '../scenario.ts';
+import { type RunResult, runScenario, type TraceOptions } from '../simulation.ts';
+import { Probe } from './probe.ts';
 
 export interface RecordedRun extends RunResult {
   readonly recording: Recording;

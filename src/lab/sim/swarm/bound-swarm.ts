@@ -3,11 +3,11 @@
  * tiny, so that a few calls are enough to reach them. This file lists the tiny values of every
  * limit, and keeps the chosen ones consistent with each other.
  */
-import type { Prng } from '../../../base/prng.js';
-import { type SimBounds, simBounds } from '../bounds.js';
-import { isJump } from '../checks/lost-calls.js';
-import type { Scenario } from '../scenario.js';
-import { drawLimits, type SmallValues } from './draw-limits.js';
+import type { Prng } from '../../../base/prng.ts';
+import { type SimBounds, simBounds } from '../bounds.ts';
+import { isJump } from '../checks/lost-calls.ts';
+import type { Scenario } from '../scenario.ts';
+import { drawLimits, type SmallValues } from './draw-limits.ts';
 
 /** The tiny values that a seed may choose for each limit. */
 export const smallBounds: SmallValues<SimBounds> = {

@@ -7,12 +7,12 @@
  * `drawChanges` adds episodes to an existing scenario, and `drawChangingScenario` builds one that
  * focuses on them.
  */
-import { Prng } from '../../../base/prng.js';
-import type { ChangeFault } from '../../faults/change.js';
-import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
-import type { PlannedOperation, Scenario, ScenarioOptions } from '../scenario.js';
-import { drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
-import { drawFamilyFaults, drawOptions } from './plain-swarm.js';
+import { Prng } from '../../../base/prng.ts';
+import type { ChangeFault } from '../../faults/change.ts';
+import type { FaultSpec, PlannedFault } from '../../faults/fault.ts';
+import type { PlannedOperation, Scenario, ScenarioOptions } from '../scenario.ts';
+import { drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.ts';
+import { drawFamilyFaults, drawOptions } from './plain-swarm.ts';
 
 type Change = Omit<ChangeFault, 'kind'>;
 

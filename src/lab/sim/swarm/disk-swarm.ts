@@ -4,12 +4,12 @@
  * ("loud" faults), stalls, and silent corruption or loss of data.
  */
 
-import type { Prng } from '../../../base/prng.js';
-import type { SelectorRole } from '../../../network/selector.js';
-import { minorityOf } from '../../../raft/quorum.js';
-import type { DiskFaults } from '../../../storage/file-system/faulty.js';
-import type { PlannedFault } from '../../faults/fault.js';
-import type { ScenarioOptions } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { SelectorRole } from '../../../network/selector.ts';
+import { minorityOf } from '../../../raft/quorum.ts';
+import type { DiskFaults } from '../../../storage/file-system/faulty.ts';
+import type { PlannedFault } from '../../faults/fault.ts';
+import type { ScenarioOptions } from '../scenario.ts';
 
 /** The smallest log size that still leaves space for the log's reserved headroom. */
 const smallLogBytes = 2 ** 16;

@@ -3,7 +3,7 @@
  * them and exercises the code that handles this. FoundationDB's simulator does the same with its
  * knobs.
  */
-import type { Prng } from '../../../base/prng.js';
+import type { Prng } from '../../../base/prng.ts';
 
 /** For each limit, the tiny values that a seed may choose from. */
 export type SmallValues<Limits> = { readonly [Name in keyof Limits]: readonly number[] };

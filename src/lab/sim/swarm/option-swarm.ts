@@ -4,8 +4,8 @@
  * detect it if they do, the scenario also enables the corruption check, which compares the nodes'
  * state digests.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { Scenario } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { Scenario } from '../scenario.ts';
 
 const variants = 4;
 const dayMs = 86_400_000;

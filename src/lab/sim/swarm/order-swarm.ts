@@ -6,11 +6,11 @@
  * order can come with faults that start at a given _step_ of the coordinator, which is a point
  * where it waits for a node or a disk.
  */
-import { Prng } from '../../../base/prng.js';
-import type { Order, PlannedOrder, StepFault } from '../coordinator/order.js';
-import type { PlannedOperation, Scenario } from '../scenario.js';
-import { drawStorage } from './disk-swarm.js';
-import { drawFamilyFaults, drawOptions } from './plain-swarm.js';
+import { Prng } from '../../../base/prng.ts';
+import type { Order, PlannedOrder, StepFault } from '../coordinator/order.ts';
+import type { PlannedOperation, Scenario } from '../scenario.ts';
+import { drawStorage } from './disk-swarm.ts';
+import { drawFamilyFaults, drawOptions } from './plain-swarm.ts';
 
 const orders: readonly ((prng: Prng) => Order)[] = [
   (prng) => ({ kind: 'add', learner: prng.chance(0.4) }),

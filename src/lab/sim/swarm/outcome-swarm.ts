@@ -4,9 +4,9 @@
  * may also interrupt calls, and turn writes into idempotent writes that are retried under the same
  * session name.
  */
-import type { Prng } from '../../../base/prng.js';
-import { drawEarlyEnd } from '../../faults/early-end.js';
-import type { PlannedOperation, Scenario } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import { drawEarlyEnd } from '../../faults/early-end.ts';
+import type { PlannedOperation, Scenario } from '../scenario.ts';
 
 /** The operations that can be made idempotent with a session name. */
 const nameable: ReadonlySet<string> = new Set(['set', 'cas', 'delete', 'increment']);

@@ -6,10 +6,10 @@
  * scenario can restrict itself to a few families (swarm testing), because one kind of fault can
  * hide a bug that another would reveal.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
-import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.js';
-import type { ScenarioOptions } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { FaultSpec, PlannedFault } from '../../faults/fault.ts';
+import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.ts';
+import type { ScenarioOptions } from '../scenario.ts';
 
 /** Generates a random fault of one family. */
 type Family = (prng: Prng, draft: Draft) => FaultSpec;

@@ -6,9 +6,9 @@
  *
  * Most of these scenarios scale the store's limits down, so that a few kilobytes reach them.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
-import type { PlannedProgram, Scenario, ScenarioOptions } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { FaultSpec, PlannedFault } from '../../faults/fault.ts';
+import type { PlannedProgram, Scenario, ScenarioOptions } from '../scenario.ts';
 
 type Kind = PlannedProgram['kind'];
 type Load = Omit<PlannedProgram, 'kind'>;

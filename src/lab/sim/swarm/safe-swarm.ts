@@ -6,11 +6,11 @@
  * To exercise fencing, a lock is repeatedly broken and handed to another client while its previous
  * holder, who learns of this late, keeps writing.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { Request } from '../../faults/request.js';
-import { SafeCalls } from '../../faults/safe-calls.js';
-import type { PlannedOperation, PlannedProgram, Scenario } from '../scenario.js';
-import { drawOutcomes } from './outcome-swarm.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { Request } from '../../faults/request.ts';
+import { SafeCalls } from '../../faults/safe-calls.ts';
+import type { PlannedOperation, PlannedProgram, Scenario } from '../scenario.ts';
+import { drawOutcomes } from './outcome-swarm.ts';
 
 /** The snapshot space for the records of all idempotency keys. */
 const recordBytes = 2 ** 16;

@@ -2,9 +2,9 @@
  * Generates the simulator scenarios with an open-loop client (`programs/steady.ts`). Their faults
  * end with an outage that lasts longer than the timeout of a call.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { FaultSpec } from '../../faults/fault.js';
-import type { Scenario } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { FaultSpec } from '../../faults/fault.ts';
+import type { Scenario } from '../scenario.ts';
 
 /** The time between calls: below, within and above the range of the client's retry delays. */
 const pausesMs = [4, 10, 20, 40, 150];

@@ -4,8 +4,8 @@
  * and writes. Each seed picks one mix of operations, and spreads the calls randomly over logical
  * clients, keys and time.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { PlannedOperation } from '../scenario.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { PlannedOperation } from '../scenario.ts';
 
 export interface StoreLoad {
   readonly nodes: number;

@@ -10,21 +10,21 @@
  * the others.
  */
 
-import { Prng } from '../../../base/prng.js';
-import { minorityOf } from '../../../raft/quorum.js';
-import type { PlannedFault } from '../../faults/fault.js';
-import type { PlannedOperation, Scenario } from '../scenario.js';
-import { withSmallBounds } from './bound-swarm.js';
-import { drawChanges, drawChangingScenario } from './change-swarm.js';
-import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
-import { drawRestartOptions } from './option-swarm.js';
-import { drawCoordinatorScenario } from './order-swarm.js';
-import { drawOutcomes } from './outcome-swarm.js';
-import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
-import { drawPrograms, withMoves } from './program-swarm.js';
-import { drawSafeCalls, withPaymentKeys } from './safe-swarm.js';
-import { drawSteadyClient } from './steady-swarm.js';
-import { drawStoreOperations } from './store-swarm.js';
+import { Prng } from '../../../base/prng.ts';
+import { minorityOf } from '../../../raft/quorum.ts';
+import type { PlannedFault } from '../../faults/fault.ts';
+import type { PlannedOperation, Scenario } from '../scenario.ts';
+import { withSmallBounds } from './bound-swarm.ts';
+import { drawChanges, drawChangingScenario } from './change-swarm.ts';
+import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.ts';
+import { drawRestartOptions } from './option-swarm.ts';
+import { drawCoordinatorScenario } from './order-swarm.ts';
+import { drawOutcomes } from './outcome-swarm.ts';
+import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.ts';
+import { drawPrograms, withMoves } from './program-swarm.ts';
+import { drawSafeCalls, withPaymentKeys } from './safe-swarm.ts';
+import { drawSteadyClient } from './steady-swarm.ts';
+import { drawStoreOperations } from './store-swarm.ts';
 
 /**
  * Seeds that are multiples of this run self-checking workloads (`programs/`) instead of planned

@@ -27,22 +27,22 @@
  */
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
-import { isNodeJs } from '../../../base/runtime/engine.js';
-import { mainProcess } from '../../../base/time/clock.js';
-import { areTimersFake } from '../../../base/time/fake-time.js';
-import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.js';
-import { clockAndRandomFunctions, dateClass } from './clocks-and-random.js';
+import { isNodeJs } from '../../../base/runtime/engine.ts';
+import { mainProcess } from '../../../base/time/clock.ts';
+import { areTimersFake } from '../../../base/time/fake-time.ts';
+import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.ts';
+import { clockAndRandomFunctions, dateClass } from './clocks-and-random.ts';
 import {
   current,
   type SimulationContext,
   simulationContextKey,
   type TaggedResource,
   within,
-} from './context.js';
-import { timerFunctions } from './fakes.js';
-import { ProxySet, proxyPermanently, unlessProxied } from './global-proxies.js';
-import { LiveStores } from './live-stores.js';
-import { RealWork } from './real-work.js';
+} from './context.ts';
+import { timerFunctions } from './fakes.ts';
+import { ProxySet, proxyPermanently, unlessProxied } from './global-proxies.ts';
+import { LiveStores } from './live-stores.ts';
+import { RealWork } from './real-work.ts';
 import {
   followTick,
   type NodeImmediate,
@@ -51,9 +51,9 @@ import {
   takeImmediate,
   takeTimeout,
   unpark,
-} from './timers.js';
+} from './timers.ts';
 
-export type { SimulationContext } from './context.js';
+export type { SimulationContext } from './context.ts';
 
 /**
  * Installs the hooks that `inside` needs in this thread. The installation is reference-counted, and

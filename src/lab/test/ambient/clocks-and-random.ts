@@ -7,10 +7,10 @@
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
 import { runInThisContext } from 'node:vm';
-import { mainProcess } from '../../../base/time/clock.js';
-import type { SimulationContext } from './context.js';
-import type { ProxyTarget } from './global-proxies.js';
-import { cryptoFunctions } from './random-bytes.js';
+import { mainProcess } from '../../../base/time/clock.ts';
+import type { SimulationContext } from './context.ts';
+import type { ProxyTarget } from './global-proxies.ts';
+import { cryptoFunctions } from './random-bytes.ts';
 
 /** The `process` objects to patch. There can be two, because Jest gives each test file a copy. */
 export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];

@@ -9,13 +9,13 @@
 import { createHook } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import { inMicrotask } from '../../../base/runtime/promises.js';
-import { mainProcess } from '../../../base/time/clock.js';
-import { afterDelay, afterInput, realScheduler, unfaked } from '../../../base/time/real-timers.js';
-import { processes } from './clocks-and-random.js';
-import type { SimulationContext } from './context.js';
-import type { ProxyTarget } from './global-proxies.js';
-import type { Callback } from './timers.js';
+import { inMicrotask } from '../../../base/runtime/promises.ts';
+import { mainProcess } from '../../../base/time/clock.ts';
+import { afterDelay, afterInput, realScheduler, unfaked } from '../../../base/time/real-timers.ts';
+import { processes } from './clocks-and-random.ts';
+import type { SimulationContext } from './context.ts';
+import type { ProxyTarget } from './global-proxies.ts';
+import type { Callback } from './timers.ts';
 
 interface Classes {
   Timeout: new (...args: unknown[]) => NodeJS.Timeout;

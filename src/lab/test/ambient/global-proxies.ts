@@ -7,9 +7,9 @@
  * if someone saves a proxy, or puts one back after the simulation has ended.
  */
 import { promisify } from 'node:util';
-import { coveredKey, simulations } from '../../../base/time/real-timers.js';
-import { current, type SimulationContext } from './context.js';
-import type { Callback } from './timers.js';
+import { coveredKey, simulations } from '../../../base/time/real-timers.ts';
+import { current, type SimulationContext } from './context.ts';
+import type { Callback } from './timers.ts';
 
 /** A function to proxy: the property that holds it, and what simulated code calls instead. */
 export interface ProxyTarget {

@@ -6,14 +6,14 @@
  * The check, called the _guard_, patches the prototypes of the store classes only while a
  * simulation is running, so it costs nothing at other times.
  */
-import { methodsWhere } from '../../../api/method-table.js';
-import { RaftError } from '../../../base/errors.js';
-import { storeClasses } from '../../../base/runtime/simulated.js';
-import { simulatedKey } from '../../sim/client.js';
-import { callText } from '../calls/call.js';
-import { callSiteOf } from '../calls/call-site.js';
-import { current } from './context.js';
-import type { Callback } from './timers.js';
+import { methodsWhere } from '../../../api/method-table.ts';
+import { RaftError } from '../../../base/errors.ts';
+import { storeClasses } from '../../../base/runtime/simulated.ts';
+import { simulatedKey } from '../../sim/client.ts';
+import { callText } from '../calls/call.ts';
+import { callSiteOf } from '../calls/call-site.ts';
+import { current } from './context.ts';
+import type { Callback } from './timers.ts';
 
 /**
  * The methods to guard. Every store call passes through one of them, even if the application bound

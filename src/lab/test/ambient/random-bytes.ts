@@ -4,10 +4,10 @@
  * so that its random data is reproducible. `global-proxies.ts` installs them.
  */
 import crypto from 'node:crypto';
-import { unfaked } from '../../../base/time/real-timers.js';
-import type { SimulationContext } from './context.js';
-import type { ProxyTarget } from './global-proxies.js';
-import type { Callback } from './timers.js';
+import { unfaked } from '../../../base/time/real-timers.ts';
+import type { SimulationContext } from './context.ts';
+import type { ProxyTarget } from './global-proxies.ts';
+import type { Callback } from './timers.ts';
 
 type Draw = (simulationContext: SimulationContext, args: unknown[], real: Callback) => unknown;
 

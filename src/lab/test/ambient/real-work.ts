@@ -10,9 +10,9 @@
  * simulation, and a promise that non-simulated code settles, such as that of `Atomics.waitAsync`.
  */
 import { createHook } from 'node:async_hooks';
-import { RaftError } from '../../../base/errors.js';
-import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.js';
-import type { SimulationContext } from './context.js';
+import { RaftError } from '../../../base/errors.ts';
+import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.ts';
+import type { SimulationContext } from './context.ts';
 
 /** The fields of a native Node.js request or handle that show whether it is busy. */
 interface Native {

@@ -6,9 +6,9 @@
  * The check creates a timeout, an interval and an immediate in a minimal simulation context, fires
  * them manually, and verifies that clearing works and that promises inherit the context.
  */
-import { RaftError } from '../../../base/errors.js';
-import { inside } from './ambient.js';
-import { type SimulationContext, simulationContextKey, type TaggedResource } from './context.js';
+import { RaftError } from '../../../base/errors.ts';
+import { inside } from './ambient.ts';
+import { type SimulationContext, simulationContextKey, type TaggedResource } from './context.ts';
 
 /**
  * Throws `RAFT_SIMULATION_FAILED` if timers cannot be moved to virtual time. Requires

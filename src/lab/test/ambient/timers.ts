@@ -8,8 +8,8 @@
  * relies on private, underscore-prefixed fields, which `self-check.ts` verifies.
  */
 import { AsyncResource } from 'node:async_hooks';
-import type { SimulationContext } from './context.js';
-import { rejectThrottle } from './real-work.js';
+import type { SimulationContext } from './context.ts';
+import { rejectThrottle } from './real-work.ts';
 
 export type Callback = (...args: unknown[]) => unknown;
 

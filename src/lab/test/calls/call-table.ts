@@ -6,9 +6,9 @@
  * atomic writes, transactions, locks and state machine clients.
  */
 
-import { type MethodRow, methodTable, type Role } from '../../../api/method-table.js';
-import type { BalsaAtomic, Transaction } from '../../../api/store.js';
-import type { MachineClient } from '../../../client/client.js';
+import { type MethodRow, methodTable, type Role } from '../../../api/method-table.ts';
+import type { BalsaAtomic, Transaction } from '../../../api/store.ts';
+import type { MachineClient } from '../../../client/client.ts';
 
 type Name = keyof BalsaAtomic | keyof Transaction | keyof MachineClient | 'release' | 'readIndex';
 

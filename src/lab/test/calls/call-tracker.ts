@@ -11,20 +11,20 @@
  * - fails the run if the application spins in a loop that lets no virtual time pass.
  */
 
-import { transactionOn } from '../../../api/call-context.js';
-import { codecs } from '../../../api/codec.js';
-import { lateWritesOf } from '../../../api/late-writes.js';
-import type { Lease } from '../../../api/store.js';
-import { outcomeClaimedBy } from '../../../api/write-outcome.js';
-import { isRaftError, RaftError } from '../../../base/errors.js';
-import { sleep } from '../../../base/time/clock.js';
-import { onAbort } from '../../../base/time/on-abort.js';
-import type { CallEvent } from '../../recording/recording.js';
-import { current } from '../ambient/context.js';
-import type { CallFault } from '../faults/fault-hooks.js';
-import { messageOf } from '../simulation-error.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread, StoreSettings } from '../thread.js';
+import { transactionOn } from '../../../api/call-context.ts';
+import { codecs } from '../../../api/codec.ts';
+import { lateWritesOf } from '../../../api/late-writes.ts';
+import type { Lease } from '../../../api/store.ts';
+import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+import { isRaftError, RaftError } from '../../../base/errors.ts';
+import { sleep } from '../../../base/time/clock.ts';
+import { onAbort } from '../../../base/time/on-abort.ts';
+import type { CallEvent } from '../../recording/recording.ts';
+import { current } from '../ambient/context.ts';
+import type { CallFault } from '../faults/fault-hooks.ts';
+import { messageOf } from '../simulation-error.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread, StoreSettings } from '../thread.ts';
 import {
   type BegunCall,
   type Call,
@@ -37,13 +37,13 @@ import {
   isWrite,
   resultText,
   writtenKeys,
-} from './call.js';
-import type { CallSite } from './call-site.js';
-import { argumentOf, keysOf } from './call-table.js';
-import { type CallTraits, traitsOf } from './call-traits.js';
-import { withDuplicateCallback } from './duplicate-writes.js';
-import { copyArguments } from './held-calls.js';
-import { type ConnectionLoss, connectionError } from './lost-connection.js';
+} from './call.ts';
+import type { CallSite } from './call-site.ts';
+import { argumentOf, keysOf } from './call-table.ts';
+import { type CallTraits, traitsOf } from './call-traits.ts';
+import { withDuplicateCallback } from './duplicate-writes.ts';
+import { copyArguments } from './held-calls.ts';
+import { type ConnectionLoss, connectionError } from './lost-connection.ts';
 
 /** Passes a call to the real client. */
 export type Send = (args: readonly unknown[]) => Promise<unknown>;

@@ -3,8 +3,8 @@
  * into the call: what it does, which locks or leases its client holds, and which calls precede and
  * follow it. `faults/variants.ts` uses these traits to rank the faults that a call can get.
  */
-import { type BegunCall, type Call, featureOf, isWrite } from './call.js';
-import { argumentOf, keysOf, namedCalls, rowOf } from './call-table.js';
+import { type BegunCall, type Call, featureOf, isWrite } from './call.ts';
+import { argumentOf, keysOf, namedCalls, rowOf } from './call-table.ts';
 
 /**
  * What happens to a write whose connection breaks. `late` means that it takes effect after its call

@@ -6,16 +6,16 @@
  * A feature is a library on top of the store, such as the queue or the cache. Its internal store
  * calls are marked with its name, and are shown without their keys or hidden entirely.
  */
-import { keyText } from '../../../api/key-range.js';
-import { isRaftError } from '../../../base/errors.js';
-import { isRecord } from '../../../base/options/fields.js';
-import { describe } from '../../../base/options/options.js';
-import { inspectText } from '../../../base/print/inspect-text.js';
-import { stringText } from '../../../base/print/string-text.js';
-import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
-import type { CallEvent } from '../../recording/recording.js';
-import type { CallSite } from './call-site.js';
-import { isOfUnnamedMachine, keysOf, rowOf } from './call-table.js';
+import { keyText } from '../../../api/key-range.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { isRecord } from '../../../base/options/fields.ts';
+import { describe } from '../../../base/options/options.ts';
+import { inspectText } from '../../../base/print/inspect-text.ts';
+import { stringText } from '../../../base/print/string-text.ts';
+import { ThreadLease, ThreadLock } from '../../../client/leases/lease.ts';
+import type { CallEvent } from '../../recording/recording.ts';
+import type { CallSite } from './call-site.ts';
+import { isOfUnnamedMachine, keysOf, rowOf } from './call-table.ts';
 
 /**
  * A method name with its arguments: a store call, or one step of a transaction or an atomic write.

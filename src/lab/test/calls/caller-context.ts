@@ -3,8 +3,8 @@
  * late. A live store refuses or fences a call at the moment when it is made. A late call must get
  * the same verdict, even if the callback that made it has returned in the meantime.
  */
-import { type Activity, enclosing, type HeldLock, locksOn } from '../../../api/call-context.js';
-import { activitiesIn, currentScope, runInScope, Scope } from '../../../base/runtime/scope.js';
+import { type Activity, enclosing, type HeldLock, locksOn } from '../../../api/call-context.ts';
+import { activitiesIn, currentScope, runInScope, Scope } from '../../../base/runtime/scope.ts';
 
 export class CallerContext {
   readonly #scope = currentScope();

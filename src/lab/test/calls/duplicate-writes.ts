@@ -3,12 +3,12 @@
  * option) had already been used, so that the failure report can say so. The store signals this
  * through the `onRepeat` callback, which this file adds to the call's options.
  */
-import { writeOptionNames } from '../../../api/method-options.js';
-import { idempotencyKey } from '../../../api/option-fields.js';
-import { copyFields, isRecord } from '../../../base/options/fields.js';
-import { checkOption } from '../../../base/options/options.js';
-import type { Step } from './call.js';
-import { positionOf } from './call-table.js';
+import { writeOptionNames } from '../../../api/method-options.ts';
+import { idempotencyKey } from '../../../api/option-fields.ts';
+import { copyFields, isRecord } from '../../../base/options/fields.ts';
+import { checkOption } from '../../../base/options/options.ts';
+import type { Step } from './call.ts';
+import { positionOf } from './call-table.ts';
 
 const onceNames = ['key', 'ttlMs', 'fingerprint', 'onRepeat'];
 

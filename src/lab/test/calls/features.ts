@@ -13,11 +13,11 @@
  * `sparedPointsMax` injection points have passed. An _injection point_ is an event at which a
  * random fault may begin, such as a store call.
  */
-import { outcomeClaimedBy } from '../../../api/write-outcome.js';
-import { isRaftError } from '../../../base/errors.js';
-import { isRecord } from '../../../base/options/fields.js';
-import type { Feature, FeatureObserver } from '../../../base/runtime/simulated.js';
-import type { SimThread } from '../thread.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+import { isRaftError } from '../../../base/errors.ts';
+import { isRecord } from '../../../base/options/fields.ts';
+import type { Feature, FeatureObserver } from '../../../base/runtime/simulated.ts';
+import type { SimThread } from '../thread.ts';
 import {
   type BegunCall,
   type Call,
@@ -29,9 +29,9 @@ import {
   type OuterCall,
   type Step,
   valueText,
-} from './call.js';
-import { callSiteOf } from './call-site.js';
-import { keysOf } from './call-table.js';
+} from './call.ts';
+import { callSiteOf } from './call-site.ts';
+import { keysOf } from './call-table.ts';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 

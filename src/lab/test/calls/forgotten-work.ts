@@ -14,13 +14,13 @@
  * reaches a _floating_ promise, one that nothing awaits, catches or races (`floating-promises.ts`).
  * An endless task such as a worker or a watch never finishes, and so is never reported.
  */
-import { RaftError } from '../../../base/errors.js';
-import type { FeatureObserver } from '../../../base/runtime/simulated.js';
-import { nextTurn } from '../../../base/time/clock.js';
-import type { World } from '../../sim/world.js';
-import { type Call, callText, clientSubject, clientText, featureOf } from './call.js';
-import { type CallSite, callSiteOf } from './call-site.js';
-import { caught, type Floating, FloatingPromises, markDirect } from './floating-promises.js';
+import { RaftError } from '../../../base/errors.ts';
+import type { FeatureObserver } from '../../../base/runtime/simulated.ts';
+import { nextTurn } from '../../../base/time/clock.ts';
+import type { World } from '../../sim/world.ts';
+import { type Call, callText, clientSubject, clientText, featureOf } from './call.ts';
+import { type CallSite, callSiteOf } from './call-site.ts';
+import { caught, type Floating, FloatingPromises, markDirect } from './floating-promises.ts';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 

@@ -5,15 +5,15 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { deletion } from '../../../api/basic-store.js';
-import { type Codec, codecs } from '../../../api/codec.js';
-import { isPlain } from '../../../base/options/fields.js';
-import type { Clock } from '../../../base/time/clock.js';
-import { fingerprintRules } from '../../../protocol/encoding/rules.js';
-import type { Value } from '../../../protocol/value.js';
-import { valueToBytes } from '../../../protocol/value.js';
-import type { Step } from './call.js';
-import { itemsOf, rowOf } from './call-table.js';
+import { deletion } from '../../../api/basic-store.ts';
+import { type Codec, codecs } from '../../../api/codec.ts';
+import { isPlain } from '../../../base/options/fields.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import { fingerprintRules } from '../../../protocol/encoding/rules.ts';
+import type { Value } from '../../../protocol/value.ts';
+import { valueToBytes } from '../../../protocol/value.ts';
+import type { Step } from './call.ts';
+import { itemsOf, rowOf } from './call-table.ts';
 
 /** The keys that a call writes: none for a read, and `all` if they are not known in advance. */
 type Keys = readonly string[] | 'all';

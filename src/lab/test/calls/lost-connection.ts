@@ -4,11 +4,11 @@
  * unknown outcome, and a `settle()` that can never determine whether the write took effect
  * (src/etcd/failure.ts).
  */
-import { type ErrorCode, RaftError } from '../../../base/errors.js';
-import { sleep } from '../../../base/time/clock.js';
-import type { SimThread } from '../thread.js';
-import { clientSubject } from './call.js';
-import type { Fate } from './call-traits.js';
+import { type ErrorCode, RaftError } from '../../../base/errors.ts';
+import { sleep } from '../../../base/time/clock.ts';
+import type { SimThread } from '../thread.ts';
+import { clientSubject } from './call.ts';
+import type { Fate } from './call-traits.ts';
 
 export interface ConnectionLoss {
   readonly fate: Fate;

@@ -11,20 +11,20 @@
  * Calls that the store makes to its own methods are not tracked.
  */
 
-import { methodsWhere } from '../../../api/method-table.js';
-import { tryGet } from '../../../api/store-errors.js';
-import { isPlain } from '../../../base/options/fields.js';
-import { bindMethods } from '../../../client/bound-methods.js';
-import type { Client } from '../../../client/client.js';
-import { EmbeddedClient } from '../../../client/embedded-client.js';
-import { EtcdLikeClient, removeEmbeddedMethods } from '../stores/etcd-client.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread, StoreSettings } from '../thread.js';
-import { type Call, isWrite, type Step } from './call.js';
-import { type CallSite, callSiteOf } from './call-site.js';
-import { argumentOf, machineCalls, positionOf, rowOf, valuesOf } from './call-table.js';
-import { CallTracker } from './call-tracker.js';
-import { CallerContext } from './caller-context.js';
+import { methodsWhere } from '../../../api/method-table.ts';
+import { tryGet } from '../../../api/store-errors.ts';
+import { isPlain } from '../../../base/options/fields.ts';
+import { bindMethods } from '../../../client/bound-methods.ts';
+import type { Client } from '../../../client/client.ts';
+import { EmbeddedClient } from '../../../client/embedded-client.ts';
+import { EtcdLikeClient, removeEmbeddedMethods } from '../stores/etcd-client.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread, StoreSettings } from '../thread.ts';
+import { type Call, isWrite, type Step } from './call.ts';
+import { type CallSite, callSiteOf } from './call-site.ts';
+import { argumentOf, machineCalls, positionOf, rowOf, valuesOf } from './call-table.ts';
+import { CallTracker } from './call-tracker.ts';
+import { CallerContext } from './caller-context.ts';
 
 type Method = (...args: unknown[]) => unknown;
 type Methods = Record<string, Method>;

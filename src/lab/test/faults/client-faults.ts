@@ -6,16 +6,16 @@
  * Both the seed's random faults and manual calls such as `sim.cutOff` use this class. Every fault
  * is recorded in a `FaultLog`.
  */
-import { RaftError } from '../../../base/errors.js';
-import { isolate } from '../../../network/partition.js';
-import type { Rule } from '../../../network/rule.js';
-import { clientFrame } from '../../../protocol/frames.js';
-import { frameName } from '../../../replica/wire.js';
-import { clientSubject, clientText } from '../calls/call.js';
-import type { StoreCluster } from '../stores/store-cluster.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread } from '../thread.js';
-import { type FaultLog, type Heal, roundedText } from './fault-log.js';
+import { RaftError } from '../../../base/errors.ts';
+import { isolate } from '../../../network/partition.ts';
+import type { Rule } from '../../../network/rule.ts';
+import { clientFrame } from '../../../protocol/frames.ts';
+import { frameName } from '../../../replica/wire.ts';
+import { clientSubject, clientText } from '../calls/call.ts';
+import type { StoreCluster } from '../stores/store-cluster.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread } from '../thread.ts';
+import { type FaultLog, type Heal, roundedText } from './fault-log.ts';
 
 const replies = [clientFrame.writeReply, clientFrame.partOfReply].map(frameName);
 

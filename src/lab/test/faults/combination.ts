@@ -8,11 +8,11 @@
  * and calls that are not in the survey, such as those of recovery code. A few more faults hit
  * random calls.
  */
-import type { Prng } from '../../../base/prng.js';
-import { drawnFault, type FaultSource } from './drawn-fault.js';
-import type { InjectionPoint } from './injection-points.js';
-import type { Survey } from './survey.js';
-import type { Variant } from './variants.js';
+import type { Prng } from '../../../base/prng.ts';
+import { drawnFault, type FaultSource } from './drawn-fault.ts';
+import type { InjectionPoint } from './injection-points.ts';
+import type { Survey } from './survey.ts';
+import type { Variant } from './variants.ts';
 
 /**
  * A single fault: a variant, and the surveyed injection point that it targets. In later runs, that

@@ -5,10 +5,10 @@
  * the _survey_, a first run of the test without faults. A _variant_ is a kind of fault together
  * with its timing and length (`variants.ts`).
  */
-import type { Prng } from '../../../base/prng.js';
-import type { InjectionPoint } from './injection-points.js';
-import type { Survey } from './survey.js';
-import type { Variant } from './variants.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { InjectionPoint } from './injection-points.ts';
+import type { Survey } from './survey.ts';
+import type { Variant } from './variants.ts';
 
 /** A chosen fault. It is plain data, so that a seed can be rerun with a subset of its faults. */
 export interface DrawnFault {

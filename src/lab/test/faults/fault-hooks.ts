@@ -3,10 +3,10 @@
  * opportunity for a random fault, such as a store call. `SeededFaults` implements the hooks, and
  * `noFaults` is the placeholder until it is attached.
  */
-import type { BegunCall } from '../calls/call.js';
-import type { CallTraits } from '../calls/call-traits.js';
-import type { ConnectionLoss } from '../calls/lost-connection.js';
-import type { SimThread, ThreadHost } from '../thread.js';
+import type { BegunCall } from '../calls/call.ts';
+import type { CallTraits } from '../calls/call-traits.ts';
+import type { ConnectionLoss } from '../calls/lost-connection.ts';
+import type { SimThread, ThreadHost } from '../thread.ts';
 
 /** What a call's fault requires of the code that sends the call. */
 export interface CallFault {

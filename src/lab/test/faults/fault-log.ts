@@ -6,8 +6,8 @@
  * A run has two logs: one for the seed's random faults, and one for those that the test injects
  * manually.
  */
-import type { FaultEvent } from '../../recording/recording.js';
-import type { TestBed } from '../test-bed.js';
+import type { FaultEvent } from '../../recording/recording.ts';
+import type { TestBed } from '../test-bed.ts';
 
 /** Heals a fault. Calling it again has no effect. */
 export type Heal = () => void;

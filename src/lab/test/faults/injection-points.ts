@@ -7,9 +7,9 @@
  * the source and use similar keys and options. Faults are aimed at kinds, so that a line that runs
  * once, after a thousand writes, gets as much attention as the loop before it.
  */
-import { type BegunCall, callText, keyPrefixOf } from '../calls/call.js';
-import { argumentOf } from '../calls/call-table.js';
-import type { CallTraits } from '../calls/call-traits.js';
+import { type BegunCall, callText, keyPrefixOf } from '../calls/call.ts';
+import { argumentOf } from '../calls/call-table.ts';
+import type { CallTraits } from '../calls/call-traits.ts';
 
 /** An event at which a random fault may begin. */
 export interface InjectionPoint {

@@ -10,22 +10,22 @@
  * Where possible, a fault ends at an event, such as the end of its call, and not after a fixed
  * time. It then has the same effect whether the application waits for milliseconds or for days.
  */
-import type { Prng } from '../../../base/prng.js';
-import type { FaultSpec } from '../../faults/fault.js';
-import { drawNamedFault } from '../../faults/fault-plan.js';
-import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
-import { faultSentence } from '../../faults/sentence.js';
-import { callText, clientText } from '../calls/call.js';
-import type { CallTraits, Fate } from '../calls/call-traits.js';
-import { lossCodes } from '../calls/lost-connection.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread } from '../thread.js';
-import { ClientFaults } from './client-faults.js';
-import type { DrawnFault } from './drawn-fault.js';
-import type { CallFault } from './fault-hooks.js';
-import { type FaultLog, type Heal, roundedText } from './fault-log.js';
-import { LongPause } from './long-pause.js';
-import type { Attempt } from './outcomes.js';
+import type { Prng } from '../../../base/prng.ts';
+import type { FaultSpec } from '../../faults/fault.ts';
+import { drawNamedFault } from '../../faults/fault-plan.ts';
+import { type FaultTarget, Nemesis } from '../../faults/nemesis.ts';
+import { faultSentence } from '../../faults/sentence.ts';
+import { callText, clientText } from '../calls/call.ts';
+import type { CallTraits, Fate } from '../calls/call-traits.ts';
+import { lossCodes } from '../calls/lost-connection.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread } from '../thread.ts';
+import { ClientFaults } from './client-faults.ts';
+import type { DrawnFault } from './drawn-fault.ts';
+import type { CallFault } from './fault-hooks.ts';
+import { type FaultLog, type Heal, roundedText } from './fault-log.ts';
+import { LongPause } from './long-pause.ts';
+import type { Attempt } from './outcomes.ts';
 
 const skewsMs = [600_000, 40_000, 2_000, 50].flatMap((ms) => [ms, -ms]);
 /** The possible durations of a fault that lasts for a `random` time, unless it is a long one. */

@@ -6,11 +6,11 @@
  * millions. If a pause uses many steps (simulated events such as timers and messages), the busy
  * clients are therefore paused as well, and resume shortly before the first client does.
  */
-import type { TestBed } from '../test-bed.js';
-import type { SimThread } from '../thread.js';
-import type { ClientFaults } from './client-faults.js';
-import { pauseWithOnceMsMax } from './fault-durations.js';
-import type { Heal } from './fault-log.js';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread } from '../thread.ts';
+import type { ClientFaults } from './client-faults.ts';
+import { pauseWithOnceMsMax } from './fault-durations.ts';
+import type { Heal } from './fault-log.ts';
 
 /** The number of steps after which the other busy clients are paused. */
 const busySteps = 5_000;

@@ -7,26 +7,26 @@
  * their leases expire.
  */
 
-import { checkOptions } from '../../../base/options/options.js';
-import type { WithClients } from '../../../cluster/faults/client-objects.js';
-import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
-import type { Fault } from '../../../cluster/faults/network-faults.js';
+import { checkOptions } from '../../../base/options/options.ts';
+import type { WithClients } from '../../../cluster/faults/client-objects.ts';
+import type { FaultResolver } from '../../../cluster/faults/fault-resolver.ts';
+import type { Fault } from '../../../cluster/faults/network-faults.ts';
 import {
   type Installed,
   type PartitionOptions,
   partitionOptions,
   type ReleaseOptions,
-} from '../../../network/installed.js';
-import type { Link } from '../../../network/link.js';
-import type { PartitionShape } from '../../../network/partition.js';
-import { cutOffClients } from '../../../network/reachability.js';
-import type { LinkOptions, Rule } from '../../../network/rule.js';
-import type { FaultEffect } from '../../../status/network-status.js';
-import { faultSentence } from '../../faults/sentence.js';
-import type { StoreCluster } from '../stores/store-cluster.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread } from '../thread.js';
-import type { FaultLog, Heal } from './fault-log.js';
+} from '../../../network/installed.ts';
+import type { Link } from '../../../network/link.ts';
+import type { PartitionShape } from '../../../network/partition.ts';
+import { cutOffClients } from '../../../network/reachability.ts';
+import type { LinkOptions, Rule } from '../../../network/rule.ts';
+import type { FaultEffect } from '../../../status/network-status.ts';
+import { faultSentence } from '../../faults/sentence.ts';
+import type { StoreCluster } from '../stores/store-cluster.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread } from '../thread.ts';
+import type { FaultLog, Heal } from './fault-log.ts';
 
 export class ManualNetworkFaults {
   /** The shared state of the current run. */

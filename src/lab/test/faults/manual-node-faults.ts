@@ -7,16 +7,16 @@
  * the seed's random faults do not restart or resume it.
  */
 
-import { RaftError } from '../../../base/errors.js';
-import { checkOptions } from '../../../base/options/options.js';
-import { sleep } from '../../../base/time/clock.js';
-import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
-import { crashOptions } from '../../../cluster/faults/node-faults.js';
-import { needsLeader, type Selector } from '../../../network/selector.js';
-import { faultSentence } from '../../faults/sentence.js';
-import type { StoreCluster } from '../stores/store-cluster.js';
-import type { TestBed } from '../test-bed.js';
-import type { FaultLog, Heal } from './fault-log.js';
+import { RaftError } from '../../../base/errors.ts';
+import { checkOptions } from '../../../base/options/options.ts';
+import { sleep } from '../../../base/time/clock.ts';
+import type { FaultResolver } from '../../../cluster/faults/fault-resolver.ts';
+import { crashOptions } from '../../../cluster/faults/node-faults.ts';
+import { needsLeader, type Selector } from '../../../network/selector.ts';
+import { faultSentence } from '../../faults/sentence.ts';
+import type { StoreCluster } from '../stores/store-cluster.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { FaultLog, Heal } from './fault-log.ts';
 
 /** The delay before a crashed node restarts. A live cluster's supervisor uses the same delay. */
 const restartMs = 10;

@@ -5,11 +5,11 @@
  * can miss, for example because the call ended before the fault began, or was answered from a
  * buffer without any request.
  */
-import type { BegunCall } from '../calls/call.js';
-import type { CallTraits } from '../calls/call-traits.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread } from '../thread.js';
-import type { Variant } from './variants.js';
+import type { BegunCall } from '../calls/call.ts';
+import type { CallTraits } from '../calls/call-traits.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread } from '../thread.ts';
+import type { Variant } from './variants.ts';
 
 /** A fault, and the call at which it is aimed. */
 export interface Attempt {

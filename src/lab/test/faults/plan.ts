@@ -12,13 +12,13 @@
  * A seed's faults depend only on its number and on the survey, not on the seeds before it, so any
  * seed can be repeated alone.
  */
-import { Prng } from '../../../base/prng.js';
-import type { SimulateSettings } from '../options.js';
-import { type Aim, combination } from './combination.js';
-import { drawnFault, type FaultSource } from './drawn-fault.js';
-import type { InjectionPoint } from './injection-points.js';
-import type { Survey } from './survey.js';
-import { type Variant, variants } from './variants.js';
+import { Prng } from '../../../base/prng.ts';
+import type { SimulateSettings } from '../options.ts';
+import { type Aim, combination } from './combination.ts';
+import { drawnFault, type FaultSource } from './drawn-fault.ts';
+import type { InjectionPoint } from './injection-points.ts';
+import type { Survey } from './survey.ts';
+import { type Variant, variants } from './variants.ts';
 
 /** The number of seeds that inject single faults before the first combination. */
 const leadingSingles = 14;

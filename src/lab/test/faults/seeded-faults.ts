@@ -10,18 +10,18 @@
  * fault begins while `features.isSparing`, that is, while a library such as the queue protects work
  * that one more fault would fail permanently.
  */
-import { type BegunCall, isWrite } from '../calls/call.js';
-import { type CallTraits, keyGroupsOf } from '../calls/call-traits.js';
-import type { Coverage } from '../coverage.js';
-import type { TestBed } from '../test-bed.js';
-import type { SimThread } from '../thread.js';
-import type { DrawnFault, FaultSource } from './drawn-fault.js';
-import type { CallFault, FaultHooks } from './fault-hooks.js';
-import { FaultLog } from './fault-log.js';
-import { type InjectionPoint, InjectionPoints } from './injection-points.js';
-import { Injector } from './injector.js';
-import { isOnTarget, wasUnaffected } from './outcomes.js';
-import type { Survey } from './survey.js';
+import { type BegunCall, isWrite } from '../calls/call.ts';
+import { type CallTraits, keyGroupsOf } from '../calls/call-traits.ts';
+import type { Coverage } from '../coverage.ts';
+import type { TestBed } from '../test-bed.ts';
+import type { SimThread } from '../thread.ts';
+import type { DrawnFault, FaultSource } from './drawn-fault.ts';
+import type { CallFault, FaultHooks } from './fault-hooks.ts';
+import { FaultLog } from './fault-log.ts';
+import { type InjectionPoint, InjectionPoints } from './injection-points.ts';
+import { Injector } from './injector.ts';
+import { isOnTarget, wasUnaffected } from './outcomes.ts';
+import type { Survey } from './survey.ts';
 
 /** The source of a run's faults, and the optional recorders of its calls. */
 export interface FaultSetup {

@@ -4,8 +4,8 @@
  * store calls), with a few examples of each, so that its size does not depend on the length of the
  * run. `plan.ts` aims the faults of every seed at them.
  */
-import type { CallTraits } from '../calls/call-traits.js';
-import type { InjectionPoint } from './injection-points.js';
+import type { CallTraits } from '../calls/call-traits.ts';
+import type { InjectionPoint } from './injection-points.ts';
 
 /** The injection points of one kind. */
 export interface SurveyedKind {

@@ -8,10 +8,10 @@
  * holder on not being slow, and the first of two writes on the client's survival. A weight of 0
  * means that the variant does not apply. Weights decide only the order in which faults are tried.
  */
-import type { FaultSpec } from '../../faults/fault.js';
-import type { CallTraits, Fate } from '../calls/call-traits.js';
-import type { InjectionPoint } from './injection-points.js';
-import type { FaultName } from './names.js';
+import type { FaultSpec } from '../../faults/fault.ts';
+import type { CallTraits, Fate } from '../calls/call-traits.ts';
+import type { InjectionPoint } from './injection-points.ts';
+import type { FaultName } from './names.ts';
 
 /**
  * What a random fault of `simulate` did to a store call:

@@ -7,14 +7,14 @@
  * the lines apart, the trial is repeated with one line at a time pinned, so that the line has the
  * same effect on all instances. If the trial then passes, that line is the cause.
  */
-import { isRaftError } from '../../../base/errors.js';
-import type { MachineFunction } from '../../../protocol/synchronous.js';
-import { currentStack, framesText, type UserStack } from '../calls/call-site.js';
-import type { Input } from './environment.js';
-import type { InstanceFactory } from './instance.js';
-import { Replay, type Script } from './replay.js';
-import type { ThreadInput } from './thread-inputs.js';
-import { type Diagnosis, plainReplay, type Trial } from './trials.js';
+import { isRaftError } from '../../../base/errors.ts';
+import type { MachineFunction } from '../../../protocol/synchronous.ts';
+import { currentStack, framesText, type UserStack } from '../calls/call-site.ts';
+import type { Input } from './environment.ts';
+import type { InstanceFactory } from './instance.ts';
+import { Replay, type Script } from './replay.ts';
+import type { ThreadInput } from './thread-inputs.ts';
+import { type Diagnosis, plainReplay, type Trial } from './trials.ts';
 
 export interface FailedTrial {
   readonly trial: Trial;

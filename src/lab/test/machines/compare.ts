@@ -8,11 +8,11 @@
 import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
-import { tryOrUndefined } from '../../../base/errors.js';
-import { typeNameOf } from '../../../protocol/encoding/kind.js';
-import { temporalNames } from '../../../protocol/encoding/temporal.js';
-import { decodeValue, type Value, valueToBytes } from '../../../protocol/value.js';
-import { valueText } from '../calls/call.js';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import { typeNameOf } from '../../../protocol/encoding/kind.ts';
+import { temporalNames } from '../../../protocol/encoding/temporal.ts';
+import { decodeValue, type Value, valueToBytes } from '../../../protocol/value.ts';
+import { valueText } from '../calls/call.ts';
 
 /**
  * The outcome of `apply` or `query`. A returned value is stored encoded, because it may be part of

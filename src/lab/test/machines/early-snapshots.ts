@@ -4,11 +4,11 @@
  * restarts then restores a snapshot, and a lagging follower receives one. Taking a snapshot uses no
  * virtual time.
  */
-import type { Prng } from '../../../base/prng.js';
-import { SnapshotWriter } from '../../../replica/snapshots/snapshot-writer.js';
-import { leaderOf } from '../../sim/checks/agreement.js';
-import type { SimNode } from '../../sim/node.js';
-import type { World } from '../../sim/world.js';
+import type { Prng } from '../../../base/prng.ts';
+import { SnapshotWriter } from '../../../replica/snapshots/snapshot-writer.ts';
+import { leaderOf } from '../../sim/checks/agreement.ts';
+import type { SimNode } from '../../sim/node.ts';
+import type { World } from '../../sim/world.ts';
 
 /**
  * One in this many seeds takes no early snapshots, so the nodes keep their whole logs, as in a new

@@ -4,11 +4,11 @@
  * (`trials.ts`), varies these inputs for one of two instances, to find out whether the state
  * machine depends on them.
  */
-import { tryOrUndefined } from '../../../base/errors.js';
-import { Prng } from '../../../base/prng.js';
-import type { MachineFunction } from '../../../protocol/synchronous.js';
-import { firstWallClockMs } from '../../sim/process-host.js';
-import { type SimulationContext, within } from '../ambient/context.js';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import { Prng } from '../../../base/prng.ts';
+import type { MachineFunction } from '../../../protocol/synchronous.ts';
+import { firstWallClockMs } from '../../sim/process-host.ts';
+import { type SimulationContext, within } from '../ambient/context.ts';
 
 /** An input that does not come from the log, and can therefore differ between nodes. */
 export type Input = 'clock' | 'random' | 'timer';

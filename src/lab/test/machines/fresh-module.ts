@@ -10,16 +10,16 @@
  * binary search over the uses of these inputs finds the responsible line.
  */
 import { randomInt } from 'node:crypto';
-import { Preloads } from '../../../actor/supervisor/preloads.js';
-import { isTrial } from '../../../actor/supervisor/trial-thread.js';
-import { messageWithFlag } from '../../../base/runtime/permission.js';
-import { userFramesOf } from '../calls/call-site.js';
-import { diagnosisOf } from './blame.js';
-import { observe, type Seen, type ThreadPlan } from './fresh-thread.js';
-import type { Script } from './replay.js';
-import { differenceBetween, obstacleIn, sharingIn } from './thread-differences.js';
-import type { ThreadInput } from './thread-inputs.js';
-import { type Diagnosis, sharedState } from './trials.js';
+import { Preloads } from '../../../actor/supervisor/preloads.ts';
+import { isTrial } from '../../../actor/supervisor/trial-thread.ts';
+import { messageWithFlag } from '../../../base/runtime/permission.ts';
+import { userFramesOf } from '../calls/call-site.ts';
+import { diagnosisOf } from './blame.ts';
+import { observe, type Seen, type ThreadPlan } from './fresh-thread.ts';
+import type { Script } from './replay.ts';
+import { differenceBetween, obstacleIn, sharingIn } from './thread-differences.ts';
+import type { ThreadInput } from './thread-inputs.ts';
+import { type Diagnosis, sharedState } from './trials.ts';
 
 /** The total size of the commands that a thread replays. It always replays the first command. */
 const commandBytesMax = 2 ** 20;

@@ -8,13 +8,13 @@
  * time zone only at certain times.
  */
 import { serialize } from 'node:v8';
-import { type Inheritance, loaderPackages } from '../../../actor/supervisor/preloads.js';
-import { runTrial } from '../../../actor/supervisor/trial-thread.js';
-import type { MachineFunction } from '../../../protocol/synchronous.js';
-import { decode } from './compare.js';
-import { dayMs } from './environment.js';
-import type { Command } from './history.js';
-import { inputsProgram, type ThreadInput } from './thread-inputs.js';
+import { type Inheritance, loaderPackages } from '../../../actor/supervisor/preloads.ts';
+import { runTrial } from '../../../actor/supervisor/trial-thread.ts';
+import type { MachineFunction } from '../../../protocol/synchronous.ts';
+import { decode } from './compare.ts';
+import { dayMs } from './environment.ts';
+import type { Command } from './history.ts';
+import { inputsProgram, type ThreadInput } from './thread-inputs.ts';
 
 const timeoutMs = 30_000;
 

@@ -6,11 +6,11 @@
  * return different results for a command, or have different snapshots at the same log index.
  */
 import { crc32 } from 'node:zlib';
-import { tryOrUndefined } from '../../../base/errors.js';
-import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
-import { type Value, valueToBytes } from '../../../protocol/value.js';
-import { ApplyContext } from '../../../state-machine/apply-context.js';
-import { piecesOf } from '../../../state-machine/machine-snapshot.js';
+import { tryOrUndefined } from '../../../base/errors.ts';
+import type { Machine, MachineContext } from '../../../protocol/custom-machine.ts';
+import { type Value, valueToBytes } from '../../../protocol/value.ts';
+import { ApplyContext } from '../../../state-machine/apply-context.ts';
+import { piecesOf } from '../../../state-machine/machine-snapshot.ts';
 import {
   areEquivalentEncodings,
   compareReplies,
@@ -19,8 +19,8 @@ import {
   type Reply,
   replyOf,
   replyText,
-} from './compare.js';
-import { withRandom } from './random-numbers.js';
+} from './compare.ts';
+import { withRandom } from './random-numbers.ts';
 
 /** One recorded call of `apply`, with everything that is needed to replay it. */
 export interface Command extends Pick<MachineContext, 'nowMs' | 'version'> {

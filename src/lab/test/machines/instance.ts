@@ -4,18 +4,18 @@
  * controlled `Environment` (clock, timers and random numbers), captures the result for comparison,
  * and accounts for the cost.
  */
-import { RaftError } from '../../../base/errors.js';
-import { Prng } from '../../../base/prng.js';
-import { bufferOf } from '../../../protocol/bytes.js';
-import type { Machine } from '../../../protocol/custom-machine.js';
-import { type MachineFunction, requireSynchronous } from '../../../protocol/synchronous.js';
-import { ApplyContext } from '../../../state-machine/apply-context.js';
-import { MachineHost } from '../../../state-machine/machine-host.js';
-import { piecesOf } from '../../../state-machine/machine-snapshot.js';
-import { messageOf } from '../simulation-error.js';
-import { decode, type Reply, replyOf } from './compare.js';
-import { Environment, type Input, type Inputs } from './environment.js';
-import type { Command } from './history.js';
+import { RaftError } from '../../../base/errors.ts';
+import { Prng } from '../../../base/prng.ts';
+import { bufferOf } from '../../../protocol/bytes.ts';
+import type { Machine } from '../../../protocol/custom-machine.ts';
+import { type MachineFunction, requireSynchronous } from '../../../protocol/synchronous.ts';
+import { ApplyContext } from '../../../state-machine/apply-context.ts';
+import { MachineHost } from '../../../state-machine/machine-host.ts';
+import { piecesOf } from '../../../state-machine/machine-snapshot.ts';
+import { messageOf } from '../simulation-error.ts';
+import { decode, type Reply, replyOf } from './compare.ts';
+import { Environment, type Input, type Inputs } from './environment.ts';
+import type { Command } from './history.ts';
 
 /** Creates state machines and accounts for the work that they do. */
 export interface InstanceFactory extends Inputs {

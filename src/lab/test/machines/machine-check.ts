@@ -11,20 +11,20 @@
  * One `MachineCheck` serves all seeds of a `simulate` call. It keeps a cost budget, and skips seeds
  * that add nothing new.
  */
-import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.js';
-import { counted } from '../../../base/format/figures.js';
-import { describe } from '../../../base/options/options.js';
-import type { Prng } from '../../../base/prng.js';
-import { mainProcess } from '../../../base/time/clock.js';
-import type { Machine } from '../../../protocol/custom-machine.js';
-import { originText } from '../simulation-error.js';
-import { blame } from './blame.js';
-import type { Input } from './environment.js';
-import { checkFreshModule, type Finding } from './fresh-module.js';
-import type { MachineHistory } from './history.js';
-import { Instance, type InstanceFactory } from './instance.js';
-import { applyText, Replay, type Script } from './replay.js';
-import { kindsOf, scriptOf, withComparableQueries } from './script.js';
+import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.ts';
+import { counted } from '../../../base/format/figures.ts';
+import { describe } from '../../../base/options/options.ts';
+import type { Prng } from '../../../base/prng.ts';
+import { mainProcess } from '../../../base/time/clock.ts';
+import type { Machine } from '../../../protocol/custom-machine.ts';
+import { originText } from '../simulation-error.ts';
+import { blame } from './blame.ts';
+import type { Input } from './environment.ts';
+import { checkFreshModule, type Finding } from './fresh-module.ts';
+import type { MachineHistory } from './history.ts';
+import { Instance, type InstanceFactory } from './instance.ts';
+import { applyText, Replay, type Script } from './replay.ts';
+import { kindsOf, scriptOf, withComparableQueries } from './script.ts';
 import {
   type Diagnosis,
   differentNodes,
@@ -33,7 +33,7 @@ import {
   stayIdle,
   type Trial,
   trials,
-} from './trials.js';
+} from './trials.ts';
 
 /**
  * The cost budget of the checks, in the units of `InstanceFactory`. It grows with the work that the

@@ -6,11 +6,11 @@
  * store names a new state machine, the run is therefore abandoned, the module is loaded, and the
  * simulation starts again from its first seed.
  */
-import { checkOption, describe, optionError } from '../../../base/options/options.js';
-import { untilAborted } from '../../../base/time/call-deadline.js';
-import { loadMachineFactory } from '../../../replica/node/machine-module.js';
-import { type SimulateSettings, simulateOptions } from '../options.js';
-import { MachineCheck } from './machine-check.js';
+import { checkOption, describe, optionError } from '../../../base/options/options.ts';
+import { untilAborted } from '../../../base/time/call-deadline.ts';
+import { loadMachineFactory } from '../../../replica/node/machine-module.ts';
+import { type SimulateSettings, simulateOptions } from '../options.ts';
+import { MachineCheck } from './machine-check.ts';
 
 /** The check of each state machine, by name. The unnamed one has the name `''`. */
 export type MachineChecks = ReadonlyMap<string, MachineCheck>;

@@ -6,8 +6,8 @@
  * database this way, in a file system that lasts as long as the process. Two instances must
  * therefore never get the same numbers.
  */
-import { Prng } from '../../../base/prng.js';
-import { current, within } from '../ambient/context.js';
+import { Prng } from '../../../base/prng.ts';
+import { current, within } from '../ambient/context.ts';
 
 /** The number of sequences that have been used so far, by seed. */
 const sequenceCounts = new Map<number, number>();

@@ -6,8 +6,8 @@
  * something that can happen to a single node, such as a query, a restore or a different clock
  * (`trials.ts`). Both must return the same results and snapshots.
  */
-import { RaftError } from '../../../base/errors.js';
-import { valueText } from '../calls/call.js';
+import { RaftError } from '../../../base/errors.ts';
+import { valueText } from '../calls/call.ts';
 import {
   compareReplies,
   compareSnapshots,
@@ -16,9 +16,9 @@ import {
   type Likeness,
   mismatchText,
   type Reply,
-} from './compare.js';
-import type { Command } from './history.js';
-import { Instance, type InstanceFactory } from './instance.js';
+} from './compare.ts';
+import type { Command } from './history.ts';
+import { Instance, type InstanceFactory } from './instance.ts';
 
 /** The commands and queries to replay. */
 export interface Script {

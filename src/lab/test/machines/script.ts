@@ -6,12 +6,12 @@
  * script therefore samples the points at which to compare and the queries to compare with. A larger
  * state gets fewer of both.
  */
-import type { Prng } from '../../../base/prng.js';
-import { valueToBytes } from '../../../protocol/value.js';
-import { compareReplies } from './compare.js';
-import type { Command, MachineHistory } from './history.js';
-import { Instance, type InstanceFactory } from './instance.js';
-import type { Script } from './replay.js';
+import type { Prng } from '../../../base/prng.ts';
+import { valueToBytes } from '../../../protocol/value.ts';
+import { compareReplies } from './compare.ts';
+import type { Command, MachineHistory } from './history.ts';
+import { Instance, type InstanceFactory } from './instance.ts';
+import type { Script } from './replay.ts';
 
 const roundsMax = 32;
 const queriesMax = 16;

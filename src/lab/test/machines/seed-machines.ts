@@ -9,16 +9,16 @@
  *     nodes ──calls──> history.ts ──after the test──> machine-check.ts
  *       └── early-snapshots.ts                          └── script.ts, trials.ts, blame.ts
  */
-import type { RaftError } from '../../../base/errors.js';
-import type { Machine } from '../../../protocol/custom-machine.js';
-import type { SimNode } from '../../sim/node.js';
-import type { World } from '../../sim/world.js';
-import type { SimulationContext } from '../ambient/context.js';
-import { EarlySnapshots } from './early-snapshots.js';
-import { MachineHistory } from './history.js';
-import type { MachineCheck } from './machine-check.js';
-import { type MachineChecks, MissingMachines, missingMachinesOf } from './machine-set.js';
-import { unusedSequence } from './random-numbers.js';
+import type { RaftError } from '../../../base/errors.ts';
+import type { Machine } from '../../../protocol/custom-machine.ts';
+import type { SimNode } from '../../sim/node.ts';
+import type { World } from '../../sim/world.ts';
+import type { SimulationContext } from '../ambient/context.ts';
+import { EarlySnapshots } from './early-snapshots.ts';
+import { MachineHistory } from './history.ts';
+import type { MachineCheck } from './machine-check.ts';
+import { type MachineChecks, MissingMachines, missingMachinesOf } from './machine-set.ts';
+import { unusedSequence } from './random-numbers.ts';
 
 /** The virtual time to let followers catch up. They apply an entry within a few heartbeats. */
 const catchUpMs = 200;

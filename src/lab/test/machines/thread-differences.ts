@@ -8,7 +8,7 @@
  * instances.
  */
 import { deserialize } from 'node:v8';
-import { bufferOf } from '../../../protocol/bytes.js';
+import { bufferOf } from '../../../protocol/bytes.ts';
 import {
   compareReplies,
   compareSnapshots,
@@ -16,10 +16,10 @@ import {
   mismatchText,
   type Reply,
   replyOf,
-} from './compare.js';
-import type { Run, Seen, Sent, ThreadPlan } from './fresh-thread.js';
-import type { Command } from './history.js';
-import { applyText, queryText } from './replay.js';
+} from './compare.ts';
+import type { Run, Seen, Sent, ThreadPlan } from './fresh-thread.ts';
+import type { Command } from './history.ts';
+import { applyText, queryText } from './replay.ts';
 
 /**
  * Describes all evidence that the instances in one thread share state: the idle instance's query

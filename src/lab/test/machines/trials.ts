@@ -12,12 +12,12 @@
  * uses to say what was done to the subject.
  */
 
-import { untilSettled } from '../../../base/time/microtasks.js';
-import { firstWallClockMs } from '../../sim/process-host.js';
-import { framesText, userFramesOf } from '../calls/call-site.js';
-import { compareReplies, compareSnapshots } from './compare.js';
-import { dayMs, type Input, yearMs } from './environment.js';
-import { applyText, queryText, type Replay, type Script } from './replay.js';
+import { untilSettled } from '../../../base/time/microtasks.ts';
+import { firstWallClockMs } from '../../sim/process-host.ts';
+import { framesText, userFramesOf } from '../calls/call-site.ts';
+import { compareReplies, compareSnapshots } from './compare.ts';
+import { dayMs, type Input, yearMs } from './environment.ts';
+import { applyText, queryText, type Replay, type Script } from './replay.ts';
 
 /** The explanation of a failure. */
 export interface Diagnosis {

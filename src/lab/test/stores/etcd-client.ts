@@ -7,29 +7,29 @@
  * _planned_ as on etcd: the client breaks it into reads and conditional commits (`etcd/plans/`).
  * Each commit is checked against etcd's request limits before it is sent (`etcd-request.ts`).
  */
-import { type CheckedLease, type ReadCall, remainderOf } from '../../../api/call-options.js';
-import { isOneKey, keyBytes } from '../../../api/key-range.js';
-import type { Page, PageQuery, StoreOperation } from '../../../api/operation.js';
-import type * as api from '../../../api/store.js';
-import type { Key, Value } from '../../../api/store.js';
-import { orRejected } from '../../../api/store-errors.js';
-import { bytesOfWrite } from '../../../api/write-limits.js';
-import type { CalledWrite } from '../../../api/writes/called-write.js';
-import { checkOf, footprintOf, type Outcome } from '../../../api/writes/write.js';
-import { anyList, checkOption } from '../../../base/options/options.js';
-import { EmbeddedClient } from '../../../client/embedded-client.js';
-import type { ClientSetup } from '../../../client/setup.js';
-import { stubClusterMethods } from '../../../etcd/cluster-methods.js';
-import type { OperationOf } from '../../../etcd/connection/transaction-parts.js';
-import { KeySpace } from '../../../etcd/key-space.js';
-import { etcdLimits } from '../../../etcd/limits.js';
-import { lockNameBytes } from '../../../etcd/locks/locks.js';
-import type { CommitResult, PlanCall } from '../../../etcd/plans/plan-engine.js';
-import { WritePlanner } from '../../../etcd/plans/planner.js';
-import { rejectPeek, storeLimitsOf } from '../../../etcd/store-limits.js';
-import { checkComparisons } from '../../../etcd/writes/range-guards.js';
-import { checkRequest, type GuardedRange } from './etcd-request.js';
-import type { EtcdTarget } from './etcd-target.js';
+import { type CheckedLease, type ReadCall, remainderOf } from '../../../api/call-options.ts';
+import { isOneKey, keyBytes } from '../../../api/key-range.ts';
+import type { Page, PageQuery, StoreOperation } from '../../../api/operation.ts';
+import type * as api from '../../../api/store.ts';
+import type { Key, Value } from '../../../api/store.ts';
+import { orRejected } from '../../../api/store-errors.ts';
+import { bytesOfWrite } from '../../../api/write-limits.ts';
+import type { CalledWrite } from '../../../api/writes/called-write.ts';
+import { checkOf, footprintOf, type Outcome } from '../../../api/writes/write.ts';
+import { anyList, checkOption } from '../../../base/options/options.ts';
+import { EmbeddedClient } from '../../../client/embedded-client.ts';
+import type { ClientSetup } from '../../../client/setup.ts';
+import { stubClusterMethods } from '../../../etcd/cluster-methods.ts';
+import type { OperationOf } from '../../../etcd/connection/transaction-parts.ts';
+import { KeySpace } from '../../../etcd/key-space.ts';
+import { etcdLimits } from '../../../etcd/limits.ts';
+import { lockNameBytes } from '../../../etcd/locks/locks.ts';
+import type { CommitResult, PlanCall } from '../../../etcd/plans/plan-engine.ts';
+import { WritePlanner } from '../../../etcd/plans/planner.ts';
+import { rejectPeek, storeLimitsOf } from '../../../etcd/store-limits.ts';
+import { checkComparisons } from '../../../etcd/writes/range-guards.ts';
+import { checkRequest, type GuardedRange } from './etcd-request.ts';
+import type { EtcdTarget } from './etcd-target.ts';
 
 /** A write with at most this many keys and bytes of values is within every limit of etcd. */
 const smallWrite = { keys: 32, bytes: 2 ** 19 };

@@ -6,7 +6,7 @@
  * it. If a limit is exceeded, it throws the error that the engine would create from the server's
  * response.
  */
-import type { StoreOperation } from '../../../api/operation.js';
+import type { StoreOperation } from '../../../api/operation.ts';
 import {
   type EtcdTransaction,
   type OperationOf,
@@ -14,19 +14,19 @@ import {
   operationsMax as serverOperationsMax,
   sumOf,
   writesOf,
-} from '../../../etcd/connection/transaction-parts.js';
-import { classifyFailure } from '../../../etcd/failure.js';
-import type { KeySpace } from '../../../etcd/key-space.js';
-import { HeldLock } from '../../../etcd/locks/held-lock.js';
-import type { KeyValue } from '../../../etcd/locks/lock-keys.js';
-import { requestBytesMax } from '../../../etcd/plans/move-plan.js';
-import type { Outgoing } from '../../../etcd/protobuf/messages.js';
-import { encode } from '../../../etcd/protobuf/wire.js';
-import { Conditions } from '../../../etcd/writes/conditions.js';
-import { idempotencyKeyName } from '../../../etcd/writes/idempotency-key-use.js';
-import { withIdempotencyKey } from '../../../etcd/writes/idempotency-keys.js';
-import { checkComparisons } from '../../../etcd/writes/range-guards.js';
-import type { EtcdTarget } from './etcd-target.js';
+} from '../../../etcd/connection/transaction-parts.ts';
+import { classifyFailure } from '../../../etcd/failure.ts';
+import type { KeySpace } from '../../../etcd/key-space.ts';
+import { HeldLock } from '../../../etcd/locks/held-lock.ts';
+import type { KeyValue } from '../../../etcd/locks/lock-keys.ts';
+import { requestBytesMax } from '../../../etcd/plans/move-plan.ts';
+import type { Outgoing } from '../../../etcd/protobuf/messages.ts';
+import { encode } from '../../../etcd/protobuf/wire.ts';
+import { Conditions } from '../../../etcd/writes/conditions.ts';
+import { idempotencyKeyName } from '../../../etcd/writes/idempotency-key-use.ts';
+import { withIdempotencyKey } from '../../../etcd/writes/idempotency-keys.ts';
+import { checkComparisons } from '../../../etcd/writes/range-guards.ts';
+import type { EtcdTarget } from './etcd-target.ts';
 
 /**
  * A range that a transaction has read, with the keys in it. `guard` is the precondition that the

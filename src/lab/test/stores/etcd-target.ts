@@ -3,9 +3,9 @@
  * then enforces the same limits as that deployment (`etcd-client.ts`).
  */
 
-import { type ResolvedEtcdOptions, resolveEtcdOptions } from '../../../etcd/options.js';
-import { etcdFaultNames, faultsNamedBy } from '../faults/names.js';
-import type { SimulateSettings } from '../options.js';
+import { type ResolvedEtcdOptions, resolveEtcdOptions } from '../../../etcd/options.ts';
+import { etcdFaultNames, faultsNamedBy } from '../faults/names.ts';
+import type { SimulateSettings } from '../options.ts';
 
 /** The addresses and options of the etcd store that a simulated store imitates. */
 export interface EtcdTarget

@@ -11,12 +11,12 @@
  * is opened. If the program opens neither, it is assigned to the first in-memory store. That is not
  * known in advance, so a run may have to be repeated (see `isMainMisplaced`).
  */
-import { RaftError } from '../../../base/errors.js';
-import { describe, optionError } from '../../../base/options/options.js';
-import { clientText } from '../calls/call.js';
-import type { SimThread } from '../thread.js';
-import type { EtcdTarget } from './etcd-target.js';
-import type { StoreCluster } from './store-cluster.js';
+import { RaftError } from '../../../base/errors.ts';
+import { describe, optionError } from '../../../base/options/options.ts';
+import { clientText } from '../calls/call.ts';
+import type { SimThread } from '../thread.ts';
+import type { EtcdTarget } from './etcd-target.ts';
+import type { StoreCluster } from './store-cluster.ts';
 
 /** What the application asks for when it opens an embedded store. */
 export interface EmbeddedRequest {

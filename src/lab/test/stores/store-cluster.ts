@@ -1,13 +1,13 @@
 /** The simulated nodes behind each store that a program opens in `simulate` (see `stores.ts`). */
-import type { CodecName } from '../../../api/codec.js';
-import type { BootedReplica } from '../../../replica/boot.js';
-import { StoreReader } from '../../../state-machine/reader.js';
-import { leaderOf } from '../../sim/checks/agreement.js';
-import { SimClient } from '../../sim/client.js';
-import { SimulatedCluster } from '../../sim/cluster.js';
-import { ownNames } from '../calls/call.js';
-import type { MachineCheck } from '../machines/machine-check.js';
-import { SeedMachines } from '../machines/seed-machines.js';
+import type { CodecName } from '../../../api/codec.ts';
+import type { BootedReplica } from '../../../replica/boot.ts';
+import { StoreReader } from '../../../state-machine/reader.ts';
+import { leaderOf } from '../../sim/checks/agreement.ts';
+import { SimClient } from '../../sim/client.ts';
+import { SimulatedCluster } from '../../sim/cluster.ts';
+import { ownNames } from '../calls/call.ts';
+import type { MachineCheck } from '../machines/machine-check.ts';
+import { SeedMachines } from '../machines/seed-machines.ts';
 
 /** The simulated cluster behind one store. */
 export interface StoreCluster {

@@ -6,16 +6,16 @@
  * it, and random node faults affect only it. Further clusters are created when the application
  * opens them (`locations.ts`), and run on the main cluster's event loop.
  */
-import { RaftError } from '../../../base/errors.js';
-import { batchField } from '../../../protocol/command.js';
-import { clientFrame } from '../../../protocol/frames.js';
-import type { LeaseRow } from '../../../state-machine/leases/lease-row.js';
-import type { World } from '../../sim/world.js';
-import type { SimulateSettings } from '../options.js';
-import type { SimThread, StoreSettings } from '../thread.js';
-import { type EtcdTarget, requestedEtcd } from './etcd-target.js';
-import { Locations } from './locations.js';
-import { type ClusterSetup, FurtherCluster, type StoreCluster } from './store-cluster.js';
+import { RaftError } from '../../../base/errors.ts';
+import { batchField } from '../../../protocol/command.ts';
+import { clientFrame } from '../../../protocol/frames.ts';
+import type { LeaseRow } from '../../../state-machine/leases/lease-row.ts';
+import type { World } from '../../sim/world.ts';
+import type { SimulateSettings } from '../options.ts';
+import type { SimThread, StoreSettings } from '../thread.ts';
+import { type EtcdTarget, requestedEtcd } from './etcd-target.ts';
+import { Locations } from './locations.ts';
+import { type ClusterSetup, FurtherCluster, type StoreCluster } from './store-cluster.ts';
 
 /** What `Stores` needs from the run. `TestBed` implements this, and is the main cluster. */
 export interface StoresHost extends StoreCluster {

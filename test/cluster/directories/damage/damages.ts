@@ -1,8 +1,8 @@
 /**
  * Applies random damage, of the kinds that operators and disks cause, to a closed cluster's files.
  */
-import type { Prng } from '../../../../src/base/prng.js';
-import type { Files, History } from './history.js';
+import type { Prng } from '../../../../src/base/prng.ts';
+import type { Files, History } from './history.ts';
 
 interface Target {
   readonly files: Files;

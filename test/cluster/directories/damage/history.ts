@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { type Cluster, type ClusterOptions, createCluster } from '../../../../src/index.js';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../../src/index.ts';
 
 /** The bytes of each file, by its path below the root. */
 export type Files = Map<string, Buffer>;

@@ -3,9 +3,9 @@
  * cover every operation and the store faults.
  */
 import test from 'ava';
-import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
-import { hangMs } from '../../../support/hang.js';
-import { received, siteOf, storeOf } from './sites.js';
+import { createAdapter } from '../../../../src/features/adapters/socket-io/index.ts';
+import { hangMs } from '../../../support/hang.ts';
+import { received, siteOf, storeOf } from './sites.ts';
 
 test.serial(
   'broadcasts, acknowledgements and fetchSockets() reach the clients of another socket.io server',

@@ -10,11 +10,11 @@ import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
 import type { Server } from 'socket.io';
-import { joinParts, Outbox } from '../../../../src/features/adapters/socket-io/frames.js';
-import { RaftError, type Store } from '../../../../src/index.js';
-import { until } from '../../../support/until.js';
-import { countAll, deleteAll } from '../../../support/whole-store.js';
-import { listOf } from '../stores.js';
+import { joinParts, Outbox } from '../../../../src/features/adapters/socket-io/frames.ts';
+import { RaftError, type Store } from '../../../../src/index.ts';
+import { until } from '../../../support/until.ts';
+import { countAll, deleteAll } from '../../../support/whole-store.ts';
+import { listOf } from '../stores.ts';
 import {
   framesIn,
   laggingSite,
@@ -26,7 +26,7 @@ import {
   withFrameCommit,
   withoutTtl,
   wrapped,
-} from './sites.js';
+} from './sites.ts';
 
 const timeout = () =>
   new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome: 'unknown' } });

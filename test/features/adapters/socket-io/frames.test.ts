@@ -9,8 +9,8 @@ import {
   joinParts,
   Outbox,
   partsOf,
-} from '../../../../src/features/adapters/socket-io/frames.js';
-import { Keys } from '../../../../src/features/adapters/socket-io/keys.js';
+} from '../../../../src/features/adapters/socket-io/frames.ts';
+import { Keys } from '../../../../src/features/adapters/socket-io/keys.ts';
 
 test('messages are unchanged after being packed into frames of any size and unpacked', async (t) => {
   const part = fc.oneof(fc.string({ unit: 'grapheme' }), fc.uint8Array().map(Buffer.from));

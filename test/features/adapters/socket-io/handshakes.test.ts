@@ -4,10 +4,10 @@
  * cookies and tokens, and servers exchange their requests and responses through the store.
  */
 import test, { type ExecutionContext } from 'ava';
-import { MessageType } from '../../../../src/features/adapters/socket-io/base.js';
-import { Member } from '../../../../src/features/adapters/socket-io/member.js';
-import { until } from '../../../support/until.js';
-import { siteOf, storeOf } from './sites.js';
+import { MessageType } from '../../../../src/features/adapters/socket-io/base.ts';
+import { Member } from '../../../../src/features/adapters/socket-io/member.ts';
+import { until } from '../../../support/until.ts';
+import { siteOf, storeOf } from './sites.ts';
 
 /** Starts two servers, where `b` has a client with secrets, and records all stored values. */
 async function stage(t: ExecutionContext) {

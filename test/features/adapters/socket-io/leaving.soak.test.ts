@@ -12,10 +12,10 @@ import { join } from 'node:path';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { io as dial } from 'socket.io-client';
-import { RaftError, type Store } from '../../../../src/index.js';
-import { directoryOf } from '../../../support/directory.js';
-import { until } from '../../../support/until.js';
-import { listOf } from '../stores.js';
+import { RaftError, type Store } from '../../../../src/index.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { until } from '../../../support/until.ts';
+import { listOf } from '../stores.ts';
 import {
   laggingSite,
   numbers,
@@ -24,7 +24,7 @@ import {
   storeOf,
   withFrameCommit,
   withoutTtl,
-} from './sites.js';
+} from './sites.ts';
 
 async function joinsIn(store: Store): Promise<number[]> {
   const entries = await listOf(store.entries({ prefix: 'socket.io/default/v1/server/' }));

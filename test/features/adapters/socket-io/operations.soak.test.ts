@@ -2,12 +2,12 @@
 
 import test from 'ava';
 import { Server } from 'socket.io';
-import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
-import { hangMs } from '../../../support/hang.js';
-import { until } from '../../../support/until.js';
-import { countAll } from '../../../support/whole-store.js';
-import { emptied, onEachStore } from '../stores.js';
-import { framesIn, numbers, received, siteOf, storeOf, threeSites, visit } from './sites.js';
+import { createAdapter } from '../../../../src/features/adapters/socket-io/index.ts';
+import { hangMs } from '../../../support/hang.ts';
+import { until } from '../../../support/until.ts';
+import { countAll } from '../../../support/whole-store.ts';
+import { emptied, onEachStore } from '../stores.ts';
+import { framesIn, numbers, received, siteOf, storeOf, threeSites, visit } from './sites.ts';
 
 class User {
   name = 'ann';

@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../../etcd/members.js';
-import { directoryOf } from '../../../support/directory.js';
-import { hangMs } from '../../../support/hang.js';
-import { until } from '../../../support/until.js';
-import { numbers, type Visitor, visit } from './sites.js';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../../etcd/members.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { hangMs } from '../../../support/hang.ts';
+import { until } from '../../../support/until.ts';
+import { numbers, type Visitor, visit } from './sites.ts';
 
 const program = fileURLToPath(new URL('fixtures/server.js', import.meta.url));
 const etcd = etcdOfFile(quickEtcd);

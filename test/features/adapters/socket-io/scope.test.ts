@@ -1,7 +1,7 @@
 /** Tests that the socket.io adapter does not report the same failure repeatedly. */
 import test from 'ava';
-import { RaftError } from '../../../../src/base/errors.js';
-import { Scope } from '../../../../src/features/adapters/socket-io/scope.js';
+import { RaftError } from '../../../../src/base/errors.ts';
+import { Scope } from '../../../../src/features/adapters/socket-io/scope.ts';
 
 test('failures with the same effect are reported once for each error code', (t) => {
   const codes: string[] = [];

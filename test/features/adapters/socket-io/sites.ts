@@ -11,10 +11,10 @@ import { type Socket as Client, io as dial } from 'socket.io-client';
 import {
   createAdapter,
   type SocketIoOptions,
-} from '../../../../src/features/adapters/socket-io/index.js';
-import { openStore, type RaftError, type Store } from '../../../../src/index.js';
-import { hangMs } from '../../../support/hang.js';
-import { until } from '../../../support/until.js';
+} from '../../../../src/features/adapters/socket-io/index.ts';
+import { openStore, type RaftError, type Store } from '../../../../src/index.ts';
+import { hangMs } from '../../../support/hang.ts';
+import { until } from '../../../support/until.ts';
 
 /** A client and the events that it has received, each as an array of name and arguments. */
 export interface Visitor {

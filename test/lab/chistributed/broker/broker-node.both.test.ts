@@ -4,9 +4,9 @@
  * with `helloResponse`, which the broker acknowledges. Clients then send it `get` and `set`
  * requests.
  */
-import type { RecordFields } from '../../../../src/replica/records/message-record.js';
-import { sized, soak, test, times } from '../../../support/soak.js';
-import { PaperBroker } from './paper-broker.js';
+import type { RecordFields } from '../../../../src/replica/records/message-record.ts';
+import { sized, soak, test, times } from '../../../support/soak.ts';
+import { PaperBroker } from './paper-broker.ts';
 
 const five = ['node-1', 'node-2', 'node-3', 'node-4', 'node-5'];
 const three = five.slice(0, 3);

@@ -6,9 +6,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Publisher, Router } from 'zeromq';
-import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
-import { ScratchDirectory } from '../../../../src/lab/measure/scratch-directory.js';
-import { type Custom, HeldMessages } from './held-messages.js';
+import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.ts';
+import { ScratchDirectory } from '../../../../src/lab/measure/scratch-directory.ts';
+import { type Custom, HeldMessages } from './held-messages.ts';
 
 type Message = Readonly<Record<string, unknown>>;
 

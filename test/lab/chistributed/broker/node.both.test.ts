@@ -2,11 +2,11 @@
  * Tests the `balsa-node` executable, which runs one Raft node for the teaching tool chistributed.
  * The nodes are real processes, connected over ZeroMQ to a test double of the tool's broker.
  */
-import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.js';
-import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
-import { refusingAddress } from '../../../support/refusing-address.js';
-import { soak, test } from '../../../support/soak.js';
-import { type Answer, Broker, runNode } from './broker.js';
+import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.ts';
+import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.ts';
+import { refusingAddress } from '../../../support/refusing-address.ts';
+import { soak, test } from '../../../support/soak.ts';
+import { type Answer, Broker, runNode } from './broker.ts';
 
 // Each name is a prefix of the next, because ZeroMQ subscriptions match by prefix.
 const names = ['node-1', 'node-10', 'node-100'];

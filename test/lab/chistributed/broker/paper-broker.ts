@@ -3,11 +3,11 @@
  * are still serialized as JSON, and time advances only when the test asks for it.
  */
 import { setImmediate } from 'node:timers/promises';
-import { BrokerNode, entryBytesMax } from '../../../../src/lab/chistributed/broker/broker-node.js';
-import type { RecordFields } from '../../../../src/replica/records/message-record.js';
-import { createMemory, openMemoryStorage } from '../../../../src/storage/index.js';
-import { ManualClock } from '../../../client/manual-clock.js';
-import { HeldMessages } from './held-messages.js';
+import { BrokerNode, entryBytesMax } from '../../../../src/lab/chistributed/broker/broker-node.ts';
+import type { RecordFields } from '../../../../src/replica/records/message-record.ts';
+import { createMemory, openMemoryStorage } from '../../../../src/storage/index.ts';
+import { ManualClock } from '../../../client/manual-clock.ts';
+import { HeldMessages } from './held-messages.ts';
 
 /** A response, and its arrival time in milliseconds since the first node was started. */
 export interface PaperAnswer {

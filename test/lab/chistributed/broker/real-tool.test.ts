@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify, stripVTControlCharacters } from 'node:util';
 import test from 'ava';
-import { hangMs } from '../../../support/hang.js';
+import { hangMs } from '../../../support/hang.ts';
 
 const source = process.env['CHISTRIBUTED_SRC'];
 const python = process.env['CHISTRIBUTED_PYTHON'] ?? 'python3';

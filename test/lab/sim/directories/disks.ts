@@ -3,8 +3,8 @@
  * cluster is closed.
  */
 import { dirname, join, sep } from 'node:path';
-import type { Prng } from '../../../../src/base/prng.js';
-import { SimulatedDisk } from '../../../../src/lab/sim/disk/simulated-disk.js';
+import type { Prng } from '../../../../src/base/prng.ts';
+import { SimulatedDisk } from '../../../../src/lab/sim/disk/simulated-disk.ts';
 
 /** The bytes of each file, by its path. */
 type Files = ReadonlyMap<string, Uint8Array>;

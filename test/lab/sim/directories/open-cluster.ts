@@ -4,27 +4,27 @@
  * Interrupted changes are covered by other simulations.
  */
 
-import type { Directories, Layout } from '../../../../src/cluster/directories/layout.js';
-import { commonParentOf } from '../../../../src/cluster/directories/layout.js';
+import type { Directories, Layout } from '../../../../src/cluster/directories/layout.ts';
+import { commonParentOf } from '../../../../src/cluster/directories/layout.ts';
 import {
   type DirectoryWithLog,
   hasIdentity,
   initialMembershipRecord,
   readableAmong,
-} from '../../../../src/cluster/directories/logged-members.js';
-import { surveyAt } from '../../../../src/cluster/directories/lookup.js';
-import { MembershipRecorder } from '../../../../src/cluster/directories/membership-recorder.js';
-import { NodeDirectories } from '../../../../src/cluster/directories/node-directories.js';
-import { resolveStored } from '../../../../src/cluster/directories/stored-nodes.js';
-import { findingIn, readLogs } from '../../../../src/cluster/directories/survey.js';
-import type { MembershipRecord } from '../../../../src/cluster/membership/membership-record.js';
-import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
-import { encodeConfiguration } from '../../../../src/protocol/configuration-entry.js';
-import type { Configuration, Entry } from '../../../../src/raft/index.js';
-import { directoryIdOf } from '../../../../src/storage/directory/identity.js';
-import type { FileSystem } from '../../../../src/storage/file-system/file-system.js';
-import { openFileStorage } from '../../../../src/storage/index.js';
-import { mostUpToDate } from '../../../../src/storage/node-contents.js';
+} from '../../../../src/cluster/directories/logged-members.ts';
+import { surveyAt } from '../../../../src/cluster/directories/lookup.ts';
+import { MembershipRecorder } from '../../../../src/cluster/directories/membership-recorder.ts';
+import { NodeDirectories } from '../../../../src/cluster/directories/node-directories.ts';
+import { resolveStored } from '../../../../src/cluster/directories/stored-nodes.ts';
+import { findingIn, readLogs } from '../../../../src/cluster/directories/survey.ts';
+import type { MembershipRecord } from '../../../../src/cluster/membership/membership-record.ts';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.ts';
+import { encodeConfiguration } from '../../../../src/protocol/configuration-entry.ts';
+import type { Configuration, Entry } from '../../../../src/raft/index.ts';
+import { directoryIdOf } from '../../../../src/storage/directory/identity.ts';
+import type { FileSystem } from '../../../../src/storage/file-system/file-system.ts';
+import { openFileStorage } from '../../../../src/storage/index.ts';
+import { mostUpToDate } from '../../../../src/storage/node-contents.ts';
 
 export const storage = { segmentBytes: 4_096, entryBytesMax: 256, logBytesMax: 65_536 } as const;
 

@@ -9,14 +9,14 @@
  * since the last run.
  */
 import { join, resolve } from 'node:path';
-import { isRaftError } from '../../../../src/base/errors.js';
-import { Prng } from '../../../../src/base/prng.js';
-import { hasChanged } from '../../../../src/cluster/directories/logged-members.js';
-import { recover } from '../../../../src/cluster/directories/recovery.js';
-import { planRecovery, remainsIn } from '../../../../src/cluster/directories/recovery-plan.js';
-import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
-import { Disks, isWithin } from './disks.js';
-import { finish, type OpenCluster, open, storage, writesIn } from './open-cluster.js';
+import { isRaftError } from '../../../../src/base/errors.ts';
+import { Prng } from '../../../../src/base/prng.ts';
+import { hasChanged } from '../../../../src/cluster/directories/logged-members.ts';
+import { recover } from '../../../../src/cluster/directories/recovery.ts';
+import { planRecovery, remainsIn } from '../../../../src/cluster/directories/recovery-plan.ts';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.ts';
+import { Disks, isWithin } from './disks.ts';
+import { finish, type OpenCluster, open, storage, writesIn } from './open-cluster.ts';
 
 export interface DirectoriesReport {
   readonly seed: number;

@@ -2,15 +2,15 @@
  * Provides simulated processes that compete for the lock on one data directory, and checks the
  * invariants that the lock must maintain.
  */
-import { isRaftError } from '../../../../src/base/errors.js';
-import { sleep } from '../../../../src/base/time/clock.js';
-import { hostName, SocketFolder } from '../../../../src/sharing/socket/socket-folder.js';
-import { Fence } from '../../../../src/storage/owner/fence.js';
-import { type DirectoryLock, lockDirectory } from '../../../../src/storage/owner/lock.js';
-import { revokeClaims } from '../../../../src/storage/owner/revocation.js';
-import type { SimulatedKernel } from '../system/kernel.js';
-import type { SimulatedProcess } from '../system/process.js';
-import { SharedLog } from './shared-log.js';
+import { isRaftError } from '../../../../src/base/errors.ts';
+import { sleep } from '../../../../src/base/time/clock.ts';
+import { hostName, SocketFolder } from '../../../../src/sharing/socket/socket-folder.ts';
+import { Fence } from '../../../../src/storage/owner/fence.ts';
+import { type DirectoryLock, lockDirectory } from '../../../../src/storage/owner/lock.ts';
+import { revokeClaims } from '../../../../src/storage/owner/revocation.ts';
+import type { SimulatedKernel } from '../system/kernel.ts';
+import type { SimulatedProcess } from '../system/process.ts';
+import { SharedLog } from './shared-log.ts';
 
 export const directory = '/data/n1';
 export const socketFolder = '/data/.sockets';

@@ -3,8 +3,8 @@
  * take effect long after it was issued.
  */
 import { basename } from 'node:path/posix';
-import type { FileSystem } from '../../../../src/storage/file-system/file-system.js';
-import { segmentPath } from '../../../../src/storage/wal/wal-segment.js';
+import type { FileSystem } from '../../../../src/storage/file-system/file-system.ts';
+import { segmentPath } from '../../../../src/storage/wal/wal-segment.ts';
 
 export class SharedLog {
   readonly path: string;

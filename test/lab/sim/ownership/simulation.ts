@@ -6,13 +6,13 @@
  * even while they are acquiring the lock. Finally the faults stop. The sockets of a live owner must
  * then be recreated, and after its death the next process must get the directory.
  */
-import { Prng } from '../../../../src/base/prng.js';
-import { VirtualTime } from '../../../../src/lab/sim/virtual-time.js';
-import { hostName } from '../../../../src/sharing/socket/socket-folder.js';
-import { claimsIn } from '../../../../src/storage/owner/claim.js';
-import { SimulatedKernel } from '../system/kernel.js';
-import type { SimulatedProcess } from '../system/process.js';
-import { directory, Owners, socketFolder, type Violation } from './owners.js';
+import { Prng } from '../../../../src/base/prng.ts';
+import { VirtualTime } from '../../../../src/lab/sim/virtual-time.ts';
+import { hostName } from '../../../../src/sharing/socket/socket-folder.ts';
+import { claimsIn } from '../../../../src/storage/owner/claim.ts';
+import { SimulatedKernel } from '../system/kernel.ts';
+import type { SimulatedProcess } from '../system/process.ts';
+import { directory, Owners, socketFolder, type Violation } from './owners.ts';
 
 export interface OwnershipReport {
   readonly seed: number;

@@ -2,16 +2,16 @@
  * Provides the application that each simulated process runs on the shared store. It increments,
  * writes, reads, locks and watches.
  */
-import type { Lock } from '../../../../src/api/store.js';
-import { isRaftError } from '../../../../src/base/errors.js';
-import type { Prng } from '../../../../src/base/prng.js';
-import { sleep } from '../../../../src/base/time/clock.js';
-import type { EmbeddedClient } from '../../../../src/client/embedded-client.js';
-import { Caller } from '../../../../src/lab/faults/caller.js';
-import type { OperationResponse, Request } from '../../../../src/lab/faults/request.js';
-import type { HistoryWriter } from '../../../../src/lab/sim/process.js';
-import type { SimulatedProcess } from '../system/process.js';
-import type { Member, Role, SharingMachine } from './machine.js';
+import type { Lock } from '../../../../src/api/store.ts';
+import { isRaftError } from '../../../../src/base/errors.ts';
+import type { Prng } from '../../../../src/base/prng.ts';
+import { sleep } from '../../../../src/base/time/clock.ts';
+import type { EmbeddedClient } from '../../../../src/client/embedded-client.ts';
+import { Caller } from '../../../../src/lab/faults/caller.ts';
+import type { OperationResponse, Request } from '../../../../src/lab/faults/request.ts';
+import type { HistoryWriter } from '../../../../src/lab/sim/process.ts';
+import type { SimulatedProcess } from '../system/process.ts';
+import type { Member, Role, SharingMachine } from './machine.ts';
 
 export const counterKey = 'n';
 export const registerKey = 'k';

@@ -1,7 +1,7 @@
 /** Provides the faults that the simulation injects into the processes that share a store. */
-import type { Prng } from '../../../../src/base/prng.js';
-import type { Application, Stage } from './application.js';
-import { firstDisk, type Role } from './machine.js';
+import type { Prng } from '../../../../src/base/prng.ts';
+import type { Application, Stage } from './application.ts';
+import { firstDisk, type Role } from './machine.ts';
 
 export interface FaultStage extends Stage {
   readonly prng: Prng;

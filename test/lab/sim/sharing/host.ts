@@ -3,32 +3,32 @@
  * other processes, and the host's own client. It is the virtual-time counterpart of
  * `cluster/shared/hosting.ts`.
  */
-import type { ActorContext, Behavior } from '../../../../src/actor/behavior.js';
-import type { ActorId } from '../../../../src/actor/space.js';
-import { RaftError } from '../../../../src/base/errors.js';
-import type { MemberTable } from '../../../../src/base/memory/member-table.js';
-import { EventHub } from '../../../../src/base/runtime/events.js';
-import { sleep, type Timer } from '../../../../src/base/time/clock.js';
-import type { ClientActor } from '../../../../src/client/client-actor.js';
-import { allocateFailures, FailureBoard } from '../../../../src/client/routing/failure-board.js';
-import { boundsOf } from '../../../../src/lab/sim/bounds.js';
-import { Inbox } from '../../../../src/lab/sim/inbox.js';
-import type { SimNode } from '../../../../src/lab/sim/node.js';
-import { firstClientActor, type World } from '../../../../src/lab/sim/world.js';
-import { allocateGauges } from '../../../../src/replica/gauges.js';
+import type { ActorContext, Behavior } from '../../../../src/actor/behavior.ts';
+import type { ActorId } from '../../../../src/actor/space.ts';
+import { RaftError } from '../../../../src/base/errors.ts';
+import type { MemberTable } from '../../../../src/base/memory/member-table.ts';
+import { EventHub } from '../../../../src/base/runtime/events.ts';
+import { sleep, type Timer } from '../../../../src/base/time/clock.ts';
+import type { ClientActor } from '../../../../src/client/client-actor.ts';
+import { allocateFailures, FailureBoard } from '../../../../src/client/routing/failure-board.ts';
+import { boundsOf } from '../../../../src/lab/sim/bounds.ts';
+import { Inbox } from '../../../../src/lab/sim/inbox.ts';
+import type { SimNode } from '../../../../src/lab/sim/node.ts';
+import { firstClientActor, type World } from '../../../../src/lab/sim/world.ts';
+import { allocateGauges } from '../../../../src/replica/gauges.ts';
 import {
   allocateTimeline,
   RevisionTimeline,
-} from '../../../../src/replica/node/revision-timeline.js';
-import { startGateway } from '../../../../src/sharing/gateway/gateway.js';
-import type { Access, GatewayRecord } from '../../../../src/sharing/gateway/startup-record.js';
-import type { Hosted, LocalClient } from '../../../../src/sharing/peer/hosted.js';
-import type { Settings } from '../../../../src/sharing/socket/notices.js';
-import { hostName, type SocketFolder } from '../../../../src/sharing/socket/socket-folder.js';
-import { slotsMax } from '../../../../src/state-machine/memory/published.js';
-import { type ClusterEvent, eventKinds } from '../../../../src/status/event.js';
-import type { SimulatedKernel } from '../system/kernel.js';
-import type { SimulatedProcess } from '../system/process.js';
+} from '../../../../src/replica/node/revision-timeline.ts';
+import { startGateway } from '../../../../src/sharing/gateway/gateway.ts';
+import type { Access, GatewayRecord } from '../../../../src/sharing/gateway/startup-record.ts';
+import type { Hosted, LocalClient } from '../../../../src/sharing/peer/hosted.ts';
+import type { Settings } from '../../../../src/sharing/socket/notices.ts';
+import { hostName, type SocketFolder } from '../../../../src/sharing/socket/socket-folder.ts';
+import { slotsMax } from '../../../../src/state-machine/memory/published.ts';
+import { type ClusterEvent, eventKinds } from '../../../../src/status/event.ts';
+import type { SimulatedKernel } from '../system/kernel.ts';
+import type { SimulatedProcess } from '../system/process.ts';
 
 const gatewayActor = firstClientActor;
 const localActor = firstClientActor + 1;

@@ -3,22 +3,22 @@
  * using the real code.
  */
 
-import { sleep } from '../../../../src/base/time/clock.js';
-import { EmbeddedClient } from '../../../../src/client/embedded-client.js';
-import { boundsOf } from '../../../../src/lab/sim/bounds.js';
-import type { World } from '../../../../src/lab/sim/world.js';
-import type { Hosted, SharedDirectory } from '../../../../src/sharing/peer/hosted.js';
-import { Peer } from '../../../../src/sharing/peer/peer.js';
-import type { Settings } from '../../../../src/sharing/socket/notices.js';
+import { sleep } from '../../../../src/base/time/clock.ts';
+import { EmbeddedClient } from '../../../../src/client/embedded-client.ts';
+import { boundsOf } from '../../../../src/lab/sim/bounds.ts';
+import type { World } from '../../../../src/lab/sim/world.ts';
+import type { Hosted, SharedDirectory } from '../../../../src/sharing/peer/hosted.ts';
+import { Peer } from '../../../../src/sharing/peer/peer.ts';
+import type { Settings } from '../../../../src/sharing/socket/notices.ts';
 import {
   hostName,
   SocketFolder,
   type SocketPlaces,
-} from '../../../../src/sharing/socket/socket-folder.js';
-import { lockDirectory, whyLocked } from '../../../../src/storage/owner/lock.js';
-import { SimulatedKernel } from '../system/kernel.js';
-import type { SimulatedProcess } from '../system/process.js';
-import { cannotOpenFiles, hostActors, SimulatedHost } from './host.js';
+} from '../../../../src/sharing/socket/socket-folder.ts';
+import { lockDirectory, whyLocked } from '../../../../src/storage/owner/lock.ts';
+import { SimulatedKernel } from '../system/kernel.ts';
+import type { SimulatedProcess } from '../system/process.ts';
+import { cannotOpenFiles, hostActors, SimulatedHost } from './host.ts';
 
 const socketFolder = '/data/.sockets';
 /** The directory of the first node, if that node has a separate path. */

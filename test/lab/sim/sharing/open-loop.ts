@@ -2,13 +2,13 @@
  * Runs an open-loop client in a process that shares a store, on the simulated machine, while the
  * host process suffers an outage that lasts longer than the timeout of a call.
  */
-import { Prng } from '../../../../src/base/prng.js';
-import { sleep } from '../../../../src/base/time/clock.js';
-import { World } from '../../../../src/lab/sim/world.js';
-import { usualOptions } from '../../../client/simulated.js';
-import { OpenLoop, type WorkloadName, workloads } from '../../../support/open-loop.js';
-import { hostActors } from './host.js';
-import { type Member, SharingMachine } from './machine.js';
+import { Prng } from '../../../../src/base/prng.ts';
+import { sleep } from '../../../../src/base/time/clock.ts';
+import { World } from '../../../../src/lab/sim/world.ts';
+import { usualOptions } from '../../../client/simulated.ts';
+import { OpenLoop, type WorkloadName, workloads } from '../../../support/open-loop.ts';
+import { hostActors } from './host.ts';
+import { type Member, SharingMachine } from './machine.ts';
 
 const requestTimeoutMs = 400;
 const runMsMax = 60_000;

@@ -11,18 +11,18 @@
  *
  * 4. Closing: all processes close, and the clients' history must be linearizable.
  */
-import { Prng } from '../../../../src/base/prng.js';
-import { verdictOf } from '../../../../src/lab/sim/checks/verdict.js';
-import { HistoryWriter } from '../../../../src/lab/sim/process.js';
-import type { ScenarioOptions } from '../../../../src/lab/sim/scenario.js';
-import type { SeedReport, SeedsTask, TraceOptions } from '../../../../src/lab/sim/simulation.js';
-import { drawBounds } from '../../../../src/lab/sim/swarm/bound-swarm.js';
-import { drawOptions } from '../../../../src/lab/sim/swarm/plain-swarm.js';
-import { World } from '../../../../src/lab/sim/world.js';
-import { Application, counterKey, registerKey } from './application.js';
-import { type FaultStage, sharingFaults, thaw } from './faults.js';
-import { hostActors } from './host.js';
-import { type Role, SharingMachine } from './machine.js';
+import { Prng } from '../../../../src/base/prng.ts';
+import { verdictOf } from '../../../../src/lab/sim/checks/verdict.ts';
+import { HistoryWriter } from '../../../../src/lab/sim/process.ts';
+import type { ScenarioOptions } from '../../../../src/lab/sim/scenario.ts';
+import type { SeedReport, SeedsTask, TraceOptions } from '../../../../src/lab/sim/simulation.ts';
+import { drawBounds } from '../../../../src/lab/sim/swarm/bound-swarm.ts';
+import { drawOptions } from '../../../../src/lab/sim/swarm/plain-swarm.ts';
+import { World } from '../../../../src/lab/sim/world.ts';
+import { Application, counterKey, registerKey } from './application.ts';
+import { type FaultStage, sharingFaults, thaw } from './faults.ts';
+import { hostActors } from './host.ts';
+import { type Role, SharingMachine } from './machine.ts';
 
 /** How long the store may take to serve again, in virtual time. */
 const livenessMs = 60_000;

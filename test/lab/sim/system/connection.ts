@@ -3,7 +3,7 @@
  * and in chunks of any size.
  */
 import { EventEmitter } from 'node:events';
-import type { Connection, OnReadOptions } from '../../../../src/base/system/system.js';
+import type { Connection, OnReadOptions } from '../../../../src/base/system/system.ts';
 
 /** What one end of a connection needs from the process that owns it. */
 export interface EndOwner {

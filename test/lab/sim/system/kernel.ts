@@ -6,15 +6,15 @@
  * Callers must let promises settle after each timer, as `runUntil` does.
  */
 import { dirname } from 'node:path/posix';
-import type { Prng } from '../../../../src/base/prng.js';
-import { untilSettled } from '../../../../src/base/time/microtasks.js';
-import type { VirtualTime } from '../../../../src/lab/sim/virtual-time.js';
+import type { Prng } from '../../../../src/base/prng.ts';
+import { untilSettled } from '../../../../src/base/time/microtasks.ts';
+import type { VirtualTime } from '../../../../src/lab/sim/virtual-time.ts';
 import {
   type Kernel,
   type ProcessOptions,
   type SimulatedFile,
   SimulatedProcess,
-} from './process.js';
+} from './process.ts';
 
 export interface KernelOptions {
   readonly time: VirtualTime;

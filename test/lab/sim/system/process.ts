@@ -7,7 +7,7 @@
  * process next waits.
  */
 import { basename, dirname } from 'node:path/posix';
-import type { Prng } from '../../../../src/base/prng.js';
+import type { Prng } from '../../../../src/base/prng.ts';
 import {
   type Connection,
   type Disk,
@@ -17,9 +17,9 @@ import {
   type ProcessIdentity,
   type System,
   systemError,
-} from '../../../../src/base/system/system.js';
-import type { Clock, Timer } from '../../../../src/base/time/clock.js';
-import { type EndOwner, SimulatedConnection } from './connection.js';
+} from '../../../../src/base/system/system.ts';
+import type { Clock, Timer } from '../../../../src/base/time/clock.ts';
+import { type EndOwner, SimulatedConnection } from './connection.ts';
 
 /** What a process needs of `kernel.ts`. */
 export interface Kernel {

@@ -11,8 +11,8 @@ import { Readable } from 'node:stream';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { throwLater } from '../../../../src/base/time/clock.js';
-import { hourMs, SmallWorld, simulated, startMs } from './small-world.js';
+import { throwLater } from '../../../../src/base/time/clock.ts';
+import { hourMs, SmallWorld, simulated, startMs } from './small-world.ts';
 
 export { SmallWorld, simulated };
 

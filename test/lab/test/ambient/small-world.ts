@@ -1,12 +1,12 @@
 /** Provides a minimal simulation context, with virtual timers but no cluster. */
 
-import { Prng } from '../../../../src/base/prng.js';
-import { nextTick, nextTurn } from '../../../../src/base/time/clock.js';
+import { Prng } from '../../../../src/base/prng.ts';
+import { nextTick, nextTurn } from '../../../../src/base/time/clock.ts';
 import {
   inside,
   installAmbient,
   type SimulationContext,
-} from '../../../../src/lab/test/ambient/ambient.js';
+} from '../../../../src/lab/test/ambient/ambient.ts';
 
 export const startMs = Date.UTC(2001, 0, 1);
 export const hourMs = 3_600_000;

@@ -7,9 +7,9 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { transformSync } from 'esbuild';
-import { exampleFiles, pages } from '../../../docs/markdown.js';
-import { emptyProject, link, root } from '../../../package/project.js';
-import { hangMs } from '../../../support/hang.js';
+import { exampleFiles, pages } from '../../../docs/markdown.ts';
+import { emptyProject, link, root } from '../../../package/project.ts';
+import { hangMs } from '../../../support/hang.ts';
 
 const { text } = pages.find(({ path }) => path === 'docs/guide/state-machines.md');
 const ava = [join(root, 'node_modules/.bin/ava'), '--timeout=5m'];

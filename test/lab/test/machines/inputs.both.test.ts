@@ -8,10 +8,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { directoryOf } from '../../../support/directory.js';
-import { sized, test, times } from '../../../support/soak.js';
-import { failureOf } from '../programs.js';
+import { simulate } from '../../../../src/lab/test/index.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { sized, test, times } from '../../../support/soak.ts';
+import { failureOf } from '../programs.ts';
 
 /** Writes a seat reservation state machine with extra code. Its logging must never be reported. */
 function seatsWith(t, code) {

@@ -5,12 +5,12 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import { createCluster } from '../../../../src/index.js';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { exampleFiles } from '../../../docs/markdown.js';
-import { addPackages, emptyProject } from '../../../package/project.js';
-import { directoryOf } from '../../../support/directory.js';
-import { failureOf } from '../programs.js';
+import { createCluster } from '../../../../src/index.ts';
+import { simulate } from '../../../../src/lab/test/index.ts';
+import { exampleFiles } from '../../../docs/markdown.ts';
+import { addPackages, emptyProject } from '../../../package/project.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { failureOf } from '../programs.ts';
 
 const onSqlite = exampleFiles['seats.mjs'];
 const onImmer = `import { enableMapSet, freeze, produce } from 'immer';

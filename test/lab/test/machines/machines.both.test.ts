@@ -5,12 +5,12 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Sim, simulate } from '../../../../src/lab/test/index.js';
-import { seedsOf } from '../../../support/seeds.js';
-import { sized, test, times } from '../../../support/soak.js';
-import { simulateEach } from '../many-seeds.js';
-import { failureOf } from '../programs.js';
-import { correct, wrong } from './fixtures/tables.js';
+import { type Sim, simulate } from '../../../../src/lab/test/index.ts';
+import { seedsOf } from '../../../support/seeds.ts';
+import { sized, test, times } from '../../../support/soak.ts';
+import { simulateEach } from '../many-seeds.ts';
+import { failureOf } from '../programs.ts';
+import { correct, wrong } from './fixtures/tables.ts';
 
 let copies = 0;
 

@@ -3,8 +3,8 @@
  * `openStore()` or `createCluster()`.
  */
 import test from 'ava';
-import { createCluster, openStore } from '../../../../src/index.js';
-import { byHand, failureOf } from '../programs.js';
+import { createCluster, openStore } from '../../../../src/index.ts';
+import { byHand, failureOf } from '../programs.ts';
 
 const tableOf = (name: string) => new URL(`fixtures/tables.js?table=${name}`, import.meta.url);
 

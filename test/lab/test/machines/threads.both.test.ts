@@ -7,10 +7,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { directoryOf } from '../../../support/directory.js';
-import { sized, soak, test, times } from '../../../support/soak.js';
-import { failureOf } from '../programs.js';
+import { simulate } from '../../../../src/lab/test/index.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { sized, soak, test, times } from '../../../support/soak.ts';
+import { failureOf } from '../programs.ts';
 
 /** The top-level code of a module, and the expression that `apply` stores. */
 type Code = readonly [top: string, stored: string];

@@ -3,8 +3,8 @@
  * provides functions that run them and their corrected versions.
  */
 import type { ExecutionContext } from 'ava';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { simulateEach } from '../many-seeds.js';
+import { simulate } from '../../../../src/lab/test/index.ts';
+import { simulateEach } from '../many-seeds.ts';
 
 export const assertions = {
   'lost-update': 'A user who joined is missing from the room.',

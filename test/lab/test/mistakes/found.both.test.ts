@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { seedsOf } from '../../../support/seeds.js';
-import { soak } from '../../../support/soak.js';
-import { isCleared, isFound, mistakes, ofMachines, simulateProgram } from './catalogue.js';
+import { seedsOf } from '../../../support/seeds.ts';
+import { soak } from '../../../support/soak.ts';
+import { isCleared, isFound, mistakes, ofMachines, simulateProgram } from './catalogue.ts';
 
 test.serial('the blind-retry example fails, and its corrected version passes @slow', async (t) => {
   await isFound(t, 'blind-retry');

@@ -3,8 +3,8 @@
  * program in examples/mistakes.
  */
 import test from 'ava';
-import { seedsOf } from '../../../support/seeds.js';
-import { isCleared, mistakes } from './catalogue.js';
+import { seedsOf } from '../../../support/seeds.ts';
+import { isCleared, mistakes } from './catalogue.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 20, full: 2_000 });
 

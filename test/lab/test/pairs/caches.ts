@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { currentRevision, hourMs, ignoreOutage, type Pair, persist, repeatOn } from './pair.js';
+import { currentRevision, hourMs, ignoreOutage, type Pair, persist, repeatOn } from './pair.ts';
 
 const open = ({ openCache }, store) => openCache(store, 'c', { bytesMax: 2 ** 20, ttlMs: hourMs });
 

@@ -1,15 +1,15 @@
 /** Lists all pairs of buggy and correct programs, and runs them on a given build of balsa. */
-import type { SimulateOptions } from '../../../../src/lab/test/index.js';
-import { caches } from './caches.js';
-import { counters } from './counters.js';
-import { leases } from './leases.js';
-import { locks } from './locks.js';
-import { machines } from './machines.js';
-import { outboxes } from './outboxes.js';
-import type { Balsa, Pair } from './pair.js';
-import { payments } from './payments.js';
-import { queues } from './queues.js';
-import { watches } from './watches.js';
+import type { SimulateOptions } from '../../../../src/lab/test/index.ts';
+import { caches } from './caches.ts';
+import { counters } from './counters.ts';
+import { leases } from './leases.ts';
+import { locks } from './locks.ts';
+import { machines } from './machines.ts';
+import { outboxes } from './outboxes.ts';
+import type { Balsa, Pair } from './pair.ts';
+import { payments } from './payments.ts';
+import { queues } from './queues.ts';
+import { watches } from './watches.ts';
 
 const topics = { payments, counters, locks, leases, outboxes, queues, caches, watches, machines };
 

@@ -12,7 +12,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { pairs } from './catalogue.js';
+import { pairs } from './catalogue.ts';
 
 const target = 50;
 

@@ -11,7 +11,7 @@ import {
   persist,
   repeatOn,
   restarting,
-} from './pair.js';
+} from './pair.ts';
 
 const expiredBetweenCalls: Pair = {
   name: 'a rate limit expires between the check and the increment',

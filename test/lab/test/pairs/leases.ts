@@ -4,8 +4,8 @@
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deletion } from '../../../../src/api/basic-store.js';
-import { onEach, onEtcd, type Pair, repeatOn, restarting } from './pair.js';
+import { deletion } from '../../../../src/api/basic-store.ts';
+import { onEach, onEtcd, type Pair, repeatOn, restarting } from './pair.ts';
 
 const leaseMs = 15_000;
 

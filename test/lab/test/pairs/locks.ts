@@ -5,8 +5,8 @@
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deletion } from '../../../../src/api/basic-store.js';
-import { ignoreOutage, minuteMs, onEach, type Pair, persist, repeatOn } from './pair.js';
+import { deletion } from '../../../../src/api/basic-store.ts';
+import { ignoreOutage, minuteMs, onEach, type Pair, persist, repeatOn } from './pair.ts';
 
 const foreignRelease: Pair = {
   name: 'a release checks the owner and deletes the lock in two calls',

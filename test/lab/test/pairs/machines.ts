@@ -1,7 +1,7 @@
 /** Provides pairs of buggy and correct state machines, and of programs that use a state machine. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { onEach, type Pair } from './pair.js';
+import { onEach, type Pair } from './pair.ts';
 
 const fixture = (name: string) => new URL(`./fixtures/${name}.js`, import.meta.url);
 

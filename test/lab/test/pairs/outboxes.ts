@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hourMs, ignoreOutage, list, onEach, type Pair, persist, restarting } from './pair.js';
+import { hourMs, ignoreOutage, list, onEach, type Pair, persist, restarting } from './pair.ts';
 
 const fill = (sim, ids) => sim.cluster.setMany(ids.map((id) => [`outbox/${id}`, id]));
 

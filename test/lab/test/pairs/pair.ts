@@ -3,10 +3,10 @@
  * share. No pair imports balsa at run time, so that the same programs can run against any build.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { openCache } from '../../../../src/features/cache/index.js';
-import type { openQueue } from '../../../../src/features/queue/index.js';
-import type { Client, openStore } from '../../../../src/index.js';
-import type { Sim, SimulateOptions, simulate } from '../../../../src/lab/test/index.js';
+import type { openCache } from '../../../../src/features/cache/index.ts';
+import type { openQueue } from '../../../../src/features/queue/index.ts';
+import type { Client, openStore } from '../../../../src/index.ts';
+import type { Sim, SimulateOptions, simulate } from '../../../../src/lab/test/index.ts';
 
 /** The functions of the build under test. */
 export interface Balsa {

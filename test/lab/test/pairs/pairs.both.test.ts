@@ -3,12 +3,12 @@
  * version. The bug must be found within 50 seeds and for the expected reason, and the corrected
  * program must pass.
  */
-import { openCache } from '../../../../src/features/cache/index.js';
-import { openQueue } from '../../../../src/features/queue/index.js';
-import { openStore } from '../../../../src/index.js';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { sized, test, times } from '../../../support/soak.js';
-import { judge, pairs } from './catalogue.js';
+import { openCache } from '../../../../src/features/cache/index.ts';
+import { openQueue } from '../../../../src/features/queue/index.ts';
+import { openStore } from '../../../../src/index.ts';
+import { simulate } from '../../../../src/lab/test/index.ts';
+import { sized, test, times } from '../../../support/soak.ts';
+import { judge, pairs } from './catalogue.ts';
 
 const balsa = { simulate, openStore, openQueue, openCache };
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ignoreOutage, list, minuteMs, type Pair, persist, restarting } from './pair.js';
+import { ignoreOutage, list, minuteMs, type Pair, persist, restarting } from './pair.ts';
 
 const sumOf = (entries) => entries.reduce((sum, { value }) => sum + value, 0);
 

@@ -1,7 +1,7 @@
 /** Provides pairs of buggy and correct programs that hand jobs to workers. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Pair } from './pair.js';
+import type { Pair } from './pair.ts';
 
 /** Faults can use up attempts, so jobs get more than any run needs. */
 const patient = { attemptsMax: 100 };

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { currentRevision, list, type Pair, persist, repeatOn, restarting } from './pair.js';
+import { currentRevision, list, type Pair, persist, repeatOn, restarting } from './pair.ts';
 
 const deletedWhileAway: Pair = {
   name: 'a reload after a compaction keeps the keys that were deleted',

@@ -2,11 +2,11 @@
  * Tests that `simulate()`, with its default seeds and faults, detects concurrency bugs that were
  * reported in other projects on GitHub (see `bugs.ts`), and that the fixed programs pass.
  */
-import { simulate } from '../../../../src/lab/test/index.js';
-import { seedsOf } from '../../../support/seeds.js';
-import { sized, soak } from '../../../support/soak.js';
-import { simulateEach } from '../many-seeds.js';
-import { bugs } from './bugs.js';
+import { simulate } from '../../../../src/lab/test/index.ts';
+import { seedsOf } from '../../../support/seeds.ts';
+import { sized, soak } from '../../../support/soak.ts';
+import { simulateEach } from '../many-seeds.ts';
+import { bugs } from './bugs.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 2, full: 2_000 });
 

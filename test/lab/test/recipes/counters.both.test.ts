@@ -3,10 +3,10 @@
  * call must be counted exactly once.
  */
 import assert from 'node:assert/strict';
-import { seedsOf } from '../../../support/seeds.js';
-import { sized } from '../../../support/soak.js';
-import { simulateEach } from '../many-seeds.js';
-import { functionOf, runFile } from './recipe-code.js';
+import { seedsOf } from '../../../support/seeds.ts';
+import { sized } from '../../../support/soak.ts';
+import { simulateEach } from '../many-seeds.ts';
+import { functionOf, runFile } from './recipe-code.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 

@@ -3,12 +3,12 @@
  * client crashes. `holds` expects a recipe to pass, and `isFound` expects a deliberately broken one
  * to fail.
  */
-import type { Client } from '../../../../src/index.js';
-import type { Sim, SimulatedTest, SimulateOptions } from '../../../../src/lab/test/index.js';
-import { seedsOf } from '../../../support/seeds.js';
-import { sized, soak } from '../../../support/soak.js';
-import { simulateEach } from '../many-seeds.js';
-import { failureOf } from '../programs.js';
+import type { Client } from '../../../../src/index.ts';
+import type { Sim, SimulatedTest, SimulateOptions } from '../../../../src/lab/test/index.ts';
+import { seedsOf } from '../../../support/seeds.ts';
+import { sized, soak } from '../../../support/soak.ts';
+import { simulateEach } from '../many-seeds.ts';
+import { failureOf } from '../programs.ts';
 
 export const allFaults: SimulateOptions = { retry: true, faults: 'all' };
 

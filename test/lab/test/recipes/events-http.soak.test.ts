@@ -10,13 +10,13 @@ import { createServer, get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster, openStore } from '../../../../src/index.js';
-import { createTestCluster } from '../../../../src/lab/test/index.js';
-import { exampleFiles } from '../../../docs/markdown.js';
-import { directoryOf } from '../../../support/directory.js';
-import { until } from '../../../support/until.js';
-import { eventOf, type SentEvent } from './event-stream.js';
-import { runFile } from './recipe-code.js';
+import { createCluster, openStore } from '../../../../src/index.ts';
+import { createTestCluster } from '../../../../src/lab/test/index.ts';
+import { exampleFiles } from '../../../docs/markdown.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { until } from '../../../support/until.ts';
+import { eventOf, type SentEvent } from './event-stream.ts';
+import { runFile } from './recipe-code.ts';
 
 const program = `
 import { createServer } from 'node:http';

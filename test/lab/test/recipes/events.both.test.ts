@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Sim } from '../../../../src/lab/test/index.js';
-import { soak } from '../../../support/soak.js';
-import { byHand } from '../programs.js';
-import { holds, isFound, restarting } from './crashes.js';
-import { eventOf, type SentEvent } from './event-stream.js';
-import { type Mistake, runFile } from './recipe-code.js';
+import type { Sim } from '../../../../src/lab/test/index.ts';
+import { soak } from '../../../support/soak.ts';
+import { byHand } from '../programs.ts';
+import { holds, isFound, restarting } from './crashes.ts';
+import { eventOf, type SentEvent } from './event-stream.ts';
+import { type Mistake, runFile } from './recipe-code.ts';
 
 /** A fake HTTP response whose client is sometimes slow, and disconnects after some events. */
 class Response extends EventEmitter {

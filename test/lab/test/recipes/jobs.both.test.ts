@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { seedsOf } from '../../../support/seeds.js';
-import { sized } from '../../../support/soak.js';
-import { simulateEach } from '../many-seeds.js';
-import { functionOf, runFile } from './recipe-code.js';
+import { seedsOf } from '../../../support/seeds.ts';
+import { sized } from '../../../support/soak.ts';
+import { simulateEach } from '../many-seeds.ts';
+import { functionOf, runFile } from './recipe-code.ts';
 
 const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 

@@ -2,9 +2,9 @@
  * Tests the documentation's idempotent payment recipe under simulated faults and client crashes.
  */
 import assert from 'node:assert/strict';
-import type { Sim } from '../../../../src/lab/test/index.js';
-import { holds, isFound, restarting } from './crashes.js';
-import { functionOf } from './recipe-code.js';
+import type { Sim } from '../../../../src/lab/test/index.ts';
+import { holds, isFound, restarting } from './crashes.ts';
+import { functionOf } from './recipe-code.ts';
 
 /** Three servers get one order twice each. One of them gets it with another amount. */
 function payments(pay) {

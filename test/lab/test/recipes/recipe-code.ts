@@ -2,7 +2,7 @@
  * Loads the code of docs/guide/recipes.md exactly as it is printed, so that it can run in a
  * simulation.
  */
-import { exampleFiles, pages } from '../../../docs/markdown.js';
+import { exampleFiles, pages } from '../../../docs/markdown.ts';
 
 const AsyncFunction = (async () => {}).constructor;
 

@@ -1,9 +1,9 @@
 /** Tests the documentation's publish/subscribe recipe under simulated faults and client crashes. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Sim } from '../../../../src/lab/test/index.js';
-import { holds, isFound, restarting } from './crashes.js';
-import { functionOf, type Mistake } from './recipe-code.js';
+import type { Sim } from '../../../../src/lab/test/index.ts';
+import { holds, isFound, restarting } from './crashes.ts';
+import { functionOf, type Mistake } from './recipe-code.ts';
 
 const messages = 6;
 

@@ -3,11 +3,11 @@
  * under simulated faults and client crashes.
  */
 import assert from 'node:assert/strict';
-import type { Sim } from '../../../../src/lab/test/index.js';
-import { soak } from '../../../support/soak.js';
-import { byHand } from '../programs.js';
-import { holds, isFound, restarting } from './crashes.js';
-import { functionOf, type Mistake } from './recipe-code.js';
+import type { Sim } from '../../../../src/lab/test/index.ts';
+import { soak } from '../../../support/soak.ts';
+import { byHand } from '../programs.ts';
+import { holds, isFound, restarting } from './crashes.ts';
+import { functionOf, type Mistake } from './recipe-code.ts';
 
 function recipeOf(mistake?: Mistake) {
   const names = ['saveUser', 'findUser', 'listUsers'];

@@ -2,9 +2,9 @@
  * The faults that a chaos run applies to its processes. Each starts while all of them are working.
  */
 
-import type { Prng } from '../../../../src/base/prng.js';
-import { sleep, systemClock } from '../../../../src/base/time/clock.js';
-import type { End, Member, Processes } from './processes.js';
+import type { Prng } from '../../../../src/base/prng.ts';
+import { sleep, systemClock } from '../../../../src/base/time/clock.ts';
+import type { End, Member, Processes } from './processes.ts';
 
 export interface Scene {
   readonly processes: Processes;

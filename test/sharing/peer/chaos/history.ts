@@ -2,10 +2,10 @@
  * Merges the journals of a chaos run into one history, and checks the properties that the
  * linearizability checker does not cover.
  */
-import type { HistoryEvent } from '../../../../src/lab/check/event.js';
-import { type Operation, operationsOf } from '../../../../src/lab/check/operation.js';
-import { lifelongWatch } from './journal.js';
-import type { Life } from './processes.js';
+import type { HistoryEvent } from '../../../../src/lab/check/event.ts';
+import { type Operation, operationsOf } from '../../../../src/lab/check/operation.ts';
+import { lifelongWatch } from './journal.ts';
+import type { Life } from './processes.ts';
 
 /** A call that its process did not live to finish has no completion, so its outcome is unknown. */
 export function historyOf(lives: readonly Life[]): Operation[] {

@@ -3,9 +3,9 @@
  * is recorded even if the process is killed while making it.
  */
 import { readFileSync } from 'node:fs';
-import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
-import type { HistoryEvent } from '../../../../src/lab/check/event.js';
-import type { WorkloadName } from '../../../../src/lab/faults/workload.js';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.ts';
+import type { HistoryEvent } from '../../../../src/lab/check/event.ts';
+import type { WorkloadName } from '../../../../src/lab/faults/workload.ts';
 
 /** What a process is started with, as JSON. */
 export interface Orders {

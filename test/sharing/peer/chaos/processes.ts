@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Note, type Orders, type Report, readJournal, timeSince } from './journal.js';
+import { type Note, type Orders, type Report, readJournal, timeSince } from './journal.ts';
 
 export type End = 'kill' | 'close' | 'exit';
 

@@ -4,21 +4,21 @@
  */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { Prng } from '../../../../src/base/prng.js';
-import { sleep, systemClock } from '../../../../src/base/time/clock.js';
-import type { Client } from '../../../../src/client/client.js';
-import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
-import { checkHistory } from '../../../../src/lab/check/history-check.js';
-import { fullLabelOf } from '../../../../src/lab/check/label.js';
-import type { Operation } from '../../../../src/lab/check/operation.js';
-import { keysEnd, type WorkloadName } from '../../../../src/lab/faults/workload.js';
-import { openStore } from '../../../../src/open-store.js';
-import { directoryOf } from '../../../support/directory.js';
-import { until } from '../../../support/until.js';
-import { type FaultName, faults } from './faults.js';
-import { historyOf, hostProblems, hostsOf, watchProblems } from './history.js';
-import { roundSize, withMachine } from './journal.js';
-import { type Freeze, type Life, type Member, Processes } from './processes.js';
+import { Prng } from '../../../../src/base/prng.ts';
+import { sleep, systemClock } from '../../../../src/base/time/clock.ts';
+import type { Client } from '../../../../src/client/client.ts';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.ts';
+import { checkHistory } from '../../../../src/lab/check/history-check.ts';
+import { fullLabelOf } from '../../../../src/lab/check/label.ts';
+import type { Operation } from '../../../../src/lab/check/operation.ts';
+import { keysEnd, type WorkloadName } from '../../../../src/lab/faults/workload.ts';
+import { openStore } from '../../../../src/open-store.ts';
+import { directoryOf } from '../../../support/directory.ts';
+import { until } from '../../../support/until.ts';
+import { type FaultName, faults } from './faults.ts';
+import { historyOf, hostProblems, hostsOf, watchProblems } from './history.ts';
+import { roundSize, withMachine } from './journal.ts';
+import { type Freeze, type Life, type Member, Processes } from './processes.ts';
 
 export interface Plan {
   readonly seed: number;

@@ -2,7 +2,7 @@
  * Chooses the axes for the plots of `balsa bench --html`. Numeric values get a linear or
  * logarithmic scale, depending on their range, and other values become evenly spaced categories.
  */
-import type { Axis } from '../../../../base/format/plot/line-plot.js';
+import type { Axis } from '../../../../base/format/plot/line-plot.ts';
 
 export type Unit = Pick<Axis, 'label' | 'show'>;
 

@@ -6,14 +6,14 @@
  * point (combination of flag values) of the sweep. If a run never recovered, its downtime is only a
  * lower bound, and the line is dashed.
  */
-import { count } from '../../../../base/format/figures.js';
-import type { Axis, LinePoint, LineSeries } from '../../../../base/format/plot/line-plot.js';
-import { stylesCount } from '../../../../base/format/plot/plot-style.js';
-import type { Downtime } from '../../../../lab/load/downtime.js';
-import { numericAxis } from './axes.js';
-import { type Chart, evenChunks } from './plots.js';
-import { labelOf, type SweepResult } from './sweep-result.js';
-import { significant } from './tables.js';
+import { count } from '../../../../base/format/figures.ts';
+import type { Axis, LinePoint, LineSeries } from '../../../../base/format/plot/line-plot.ts';
+import { stylesCount } from '../../../../base/format/plot/plot-style.ts';
+import type { Downtime } from '../../../../lab/load/downtime.ts';
+import { numericAxis } from './axes.ts';
+import { type Chart, evenChunks } from './plots.ts';
+import { labelOf, type SweepResult } from './sweep-result.ts';
+import { significant } from './tables.ts';
 
 /**
  * The maximum number of steps in a line, which is about the height of a plot in pixels. With more

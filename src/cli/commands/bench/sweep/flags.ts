@@ -10,17 +10,17 @@ import {
   type PointOptions,
   pointOf,
   pointSettings,
-} from '../../../../../benchmarks/cluster/point.js';
-import { count } from '../../../../base/format/figures.js';
+} from '../../../../../benchmarks/cluster/point.ts';
+import { count } from '../../../../base/format/figures.ts';
 import {
   describe,
   integer,
   optional,
   optionError,
   text,
-} from '../../../../base/options/options.js';
-import { type Setting, setting } from '../../../../base/options/setting.js';
-import { parseArgument } from '../../../define-command.js';
+} from '../../../../base/options/options.ts';
+import { type Setting, setting } from '../../../../base/options/setting.ts';
+import { parseArgument } from '../../../define-command.ts';
 
 export type PointName = keyof PointOptions;
 

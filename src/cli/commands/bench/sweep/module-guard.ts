@@ -6,10 +6,10 @@
  * modules print would be mixed into those results.
  */
 
-import { optionError } from '../../../../base/options/options.js';
-import { nextTurn } from '../../../../base/time/clock.js';
-import { thrownText } from '../../../../lab/load/thrown-text.js';
-import type { Terminal } from '../../../terminal/terminal.js';
+import { optionError } from '../../../../base/options/options.ts';
+import { nextTurn } from '../../../../base/time/clock.ts';
+import { thrownText } from '../../../../lab/load/thrown-text.ts';
+import type { Terminal } from '../../../terminal/terminal.ts';
 
 /**
  * Runs `work` while redirecting the standard output of all threads to standard error. If a

@@ -5,17 +5,17 @@
  * The page shows the verification result, tables with a row for each point (combination of flag
  * values) of the sweep, the plots, the timelines of runs with injected faults, and the setup.
  */
-import { counted } from '../../../../base/format/figures.js';
-import { Markup, markup } from '../../../../base/format/markup.js';
-import { drawLinePlot } from '../../../../base/format/plot/line-plot.js';
-import { plotWidth } from '../../../../base/format/plot/plot.js';
-import { plotStyle } from '../../../../base/format/plot/plot-style.js';
-import type { Table } from '../../../../base/format/table.js';
-import { webFile } from '../../../../lab/check/page/web-page.js';
-import { tableMarkup, verdictMarkup } from '../../../report/chapter.js';
-import { commandText, configText, machineText, verdictText } from '../bench-output.js';
-import { downtimeCharts } from './downtime-plot.js';
-import { type Chart, sweepCharts, timelineCharts } from './plots.js';
+import { counted } from '../../../../base/format/figures.ts';
+import { Markup, markup } from '../../../../base/format/markup.ts';
+import { drawLinePlot } from '../../../../base/format/plot/line-plot.ts';
+import { plotWidth } from '../../../../base/format/plot/plot.ts';
+import { plotStyle } from '../../../../base/format/plot/plot-style.ts';
+import type { Table } from '../../../../base/format/table.ts';
+import { webFile } from '../../../../lab/check/page/web-page.ts';
+import { tableMarkup, verdictMarkup } from '../../../report/chapter.ts';
+import { commandText, configText, machineText, verdictText } from '../bench-output.ts';
+import { downtimeCharts } from './downtime-plot.ts';
+import { type Chart, sweepCharts, timelineCharts } from './plots.ts';
 import {
   problemsOf,
   remarksOf,
@@ -24,8 +24,8 @@ import {
   timelinesMax,
   timelineTitle,
   totalsOf,
-} from './sweep-result.js';
-import { eventsTable, pointsTables } from './tables.js';
+} from './sweep-result.ts';
+import { eventsTable, pointsTables } from './tables.ts';
 
 /**
  * The page's additions to the report stylesheet. On a phone, a table keeps one row per point and

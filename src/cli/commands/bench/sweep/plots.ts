@@ -11,18 +11,18 @@
  * Latency charts also show the "bound", the theoretical minimum latency of the setup, as a dashed
  * line.
  */
-import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
-import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
+import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.ts';
+import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.ts';
 import type {
   Axis,
   LinePlot,
   LinePoint,
   LineSeries,
-} from '../../../../base/format/plot/line-plot.js';
-import { stylesCount } from '../../../../base/format/plot/plot-style.js';
-import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.js';
-import { hasReadsAndWrites, headingOf, labelOf, type SweepResult } from './sweep-result.js';
-import { significant } from './tables.js';
+} from '../../../../base/format/plot/line-plot.ts';
+import { stylesCount } from '../../../../base/format/plot/plot-style.ts';
+import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.ts';
+import { hasReadsAndWrites, headingOf, labelOf, type SweepResult } from './sweep-result.ts';
+import { significant } from './tables.ts';
 
 /** A line plot without its name, which the page assigns. */
 export type Chart = Omit<LinePlot, 'name'>;

@@ -11,22 +11,22 @@
  * finished are still reported.
  */
 import { resolve } from 'node:path';
-import { splitPoints } from '../../../../../benchmarks/cluster/point-checks.js';
-import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/sweep.js';
-import { throughput } from '../../../../../benchmarks/throughput.js';
-import { counted } from '../../../../base/format/figures.js';
-import { alignedLines } from '../../../../base/format/table.js';
-import { describe, optionError } from '../../../../base/options/options.js';
-import { printable } from '../../../../base/runtime/printable.js';
-import { describeCommit } from '../../../../lab/measure/machine.js';
-import { exitCode } from '../../../command.js';
-import { checkOutputFile, replaceOutput } from '../../../output-file.js';
-import { createProgress, type ProgressBar } from '../../../terminal/progress.js';
-import type { Output, Terminal } from '../../../terminal/terminal.js';
-import { jsonLine, reportOf, textOf, withWarmup, wrapped } from '../bench-output.js';
-import { pointsOf, type SweepFlags } from './flags.js';
-import { guardModules } from './module-guard.js';
-import { pageOf } from './page.js';
+import { splitPoints } from '../../../../../benchmarks/cluster/point-checks.ts';
+import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/sweep.ts';
+import { throughput } from '../../../../../benchmarks/throughput.ts';
+import { counted } from '../../../../base/format/figures.ts';
+import { alignedLines } from '../../../../base/format/table.ts';
+import { describe, optionError } from '../../../../base/options/options.ts';
+import { printable } from '../../../../base/runtime/printable.ts';
+import { describeCommit } from '../../../../lab/measure/machine.ts';
+import { exitCode } from '../../../command.ts';
+import { checkOutputFile, replaceOutput } from '../../../output-file.ts';
+import { createProgress, type ProgressBar } from '../../../terminal/progress.ts';
+import type { Output, Terminal } from '../../../terminal/terminal.ts';
+import { jsonLine, reportOf, textOf, withWarmup, wrapped } from '../bench-output.ts';
+import { pointsOf, type SweepFlags } from './flags.ts';
+import { guardModules } from './module-guard.ts';
+import { pageOf } from './page.ts';
 import {
   configOf,
   headingOf,
@@ -39,8 +39,8 @@ import {
   timelinesMax,
   timelineTitle,
   totalsOf,
-} from './sweep-result.js';
-import { csvText, eventsTable, pointsTables, timelineTable } from './tables.js';
+} from './sweep-result.ts';
+import { csvText, eventsTable, pointsTables, timelineTable } from './tables.ts';
 
 interface Flags extends SweepFlags {
   readonly seed: number;

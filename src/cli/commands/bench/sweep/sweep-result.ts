@@ -6,14 +6,14 @@
  * a number of runs. A run with injected faults also has a timeline, which shows throughput and
  * latency over time.
  */
-import { aggregateRuns } from '../../../../../benchmarks/cluster/aggregated-runs.js';
-import type { Point } from '../../../../../benchmarks/cluster/point.js';
-import type { SkippedPoint } from '../../../../../benchmarks/cluster/point-checks.js';
-import type { RunResult } from '../../../../../benchmarks/cluster/run.js';
-import type { MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
-import { flagOf } from '../../../define-command.js';
-import { syncPolicyOf } from '../bench-output.js';
-import type { PointName } from './flags.js';
+import { aggregateRuns } from '../../../../../benchmarks/cluster/aggregated-runs.ts';
+import type { Point } from '../../../../../benchmarks/cluster/point.ts';
+import type { SkippedPoint } from '../../../../../benchmarks/cluster/point-checks.ts';
+import type { RunResult } from '../../../../../benchmarks/cluster/run.ts';
+import type { MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.ts';
+import { flagOf } from '../../../define-command.ts';
+import { syncPolicyOf } from '../bench-output.ts';
+import type { PointName } from './flags.ts';
 
 export interface SweepResult {
   readonly measured: readonly [MeasuredPoint, ...MeasuredPoint[]];

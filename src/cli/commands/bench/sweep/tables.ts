@@ -6,14 +6,14 @@
  * run with injected faults also has a timeline, which divides the run into equal time steps and
  * lists events such as faults. A "bound" column holds the theoretical minimum latency of the setup.
  */
-import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
-import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
-import { throughput } from '../../../../../benchmarks/throughput.js';
-import { type CsvRecord, csvOf } from '../../../../base/format/csv.js';
-import { count, fixed, micros, ms, rounded } from '../../../../base/format/figures.js';
-import { type Table, withoutEmpty } from '../../../../base/format/table.js';
-import { sum } from '../../../../lab/load/windows.js';
-import { configOf, hasReadsAndWrites, headingOf, type SweepResult } from './sweep-result.js';
+import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.ts';
+import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.ts';
+import { throughput } from '../../../../../benchmarks/throughput.ts';
+import { type CsvRecord, csvOf } from '../../../../base/format/csv.ts';
+import { count, fixed, micros, ms, rounded } from '../../../../base/format/figures.ts';
+import { type Table, withoutEmpty } from '../../../../base/format/table.ts';
+import { sum } from '../../../../lab/load/windows.ts';
+import { configOf, hasReadsAndWrites, headingOf, type SweepResult } from './sweep-result.ts';
 
 type Cell = readonly [head: string, text: string];
 

@@ -26,20 +26,20 @@
  * then counts the active jobs. Every claim that relies on an ample limit requires that key to be
  * unchanged. An earlier claim is thus included in the count, and a later one fails.
  */
-import { isRaftError } from '../../../../base/errors.js';
-import { assert } from '../../../../raft/assert.js';
-import { nowMs } from '../../../shared/ambient.js';
-import { type Batch, reserve } from '../../changes.js';
-import type { Check, JobStore } from '../../job-store.js';
-import { joinedPath, locationOf } from '../../keys.js';
-import type { MaintenanceScope } from '../../maintenance/scope.js';
-import { type Rules, totalSlotsOf } from '../../rules.js';
-import { currentRevision } from '../../simulation-hooks.js';
-import type { Presence } from '../presence.js';
-import type { Rotation } from '../rotation.js';
-import { Task } from '../task.js';
-import type { ParkedAnnouncements } from './parked.js';
-import { PrepaidStarts } from './prepaid.js';
+import { isRaftError } from '../../../../base/errors.ts';
+import { assert } from '../../../../raft/assert.ts';
+import { nowMs } from '../../../shared/ambient.ts';
+import { type Batch, reserve } from '../../changes.ts';
+import type { Check, JobStore } from '../../job-store.ts';
+import { joinedPath, locationOf } from '../../keys.ts';
+import type { MaintenanceScope } from '../../maintenance/scope.ts';
+import { type Rules, totalSlotsOf } from '../../rules.ts';
+import { currentRevision } from '../../simulation-hooks.ts';
+import type { Presence } from '../presence.ts';
+import type { Rotation } from '../rotation.ts';
+import { Task } from '../task.ts';
+import type { ParkedAnnouncements } from './parked.ts';
+import { PrepaidStarts } from './prepaid.ts';
 import {
   type Rate,
   type StartEntry,
@@ -48,7 +48,7 @@ import {
   slackMsOf,
   sumOf,
   withoutEntry,
-} from './start-log.js';
+} from './start-log.ts';
 
 /** What the limits allow for one claim. */
 export interface Allowance {

@@ -9,11 +9,11 @@
  * its active jobs that are really running. The other workers use the announcements to correct their
  * count.
  */
-import { isStoreFull, reserve } from '../../changes.js';
-import type { JobStore, StoredJob } from '../../job-store.js';
-import { parkedPath } from '../../keys.js';
-import type { PendingOutcomes } from '../pending-outcomes.js';
-import type { Presence } from '../presence.js';
+import { isStoreFull, reserve } from '../../changes.ts';
+import type { JobStore, StoredJob } from '../../job-store.ts';
+import { parkedPath } from '../../keys.ts';
+import type { PendingOutcomes } from '../pending-outcomes.ts';
+import type { Presence } from '../presence.ts';
 
 /**
  * A worker numbers its claims, the commits in which it takes jobs. An announcement states that at

@@ -9,9 +9,9 @@
  * replacing the entry with the starts that were actually made.
  */
 
-import { assert } from '../../../../raft/assert.js';
-import { type Cancel, nowMs, startBackgroundTimer } from '../../../shared/ambient.js';
-import type { Rotation } from '../rotation.js';
+import { assert } from '../../../../raft/assert.ts';
+import { type Cancel, nowMs, startBackgroundTimer } from '../../../shared/ambient.ts';
+import type { Rotation } from '../rotation.ts';
 import {
   aheadMs,
   type Rate,
@@ -21,7 +21,7 @@ import {
   slackMsOf,
   sumOf,
   withoutEntry,
-} from './start-log.js';
+} from './start-log.ts';
 
 /**
  * A reservation of starts. Invariant: no window contains more `used` starts than the count in

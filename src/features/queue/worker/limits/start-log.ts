@@ -10,12 +10,12 @@
  * merged. A copy is kept outside the queue's prefix, so that `clear` does not reset the rate limit.
  */
 
-import type { BalsaAtomic } from '../../../../api/store.js';
-import { nowMs } from '../../../shared/ambient.js';
-import { reserve } from '../../changes.js';
-import type { Check, JobStore } from '../../job-store.js';
-import { refundPath, startsCopyKeyOf } from '../../keys.js';
-import { type RulesEntry, rulesEntryOf } from '../../rules.js';
+import type { BalsaAtomic } from '../../../../api/store.ts';
+import { nowMs } from '../../../shared/ambient.ts';
+import { reserve } from '../../changes.ts';
+import type { Check, JobStore } from '../../job-store.ts';
+import { refundPath, startsCopyKeyOf } from '../../keys.ts';
+import { type RulesEntry, rulesEntryOf } from '../../rules.ts';
 
 /** A log entry: `count` jobs started, or may start, no later than `atMs`. */
 export type StartEntry = readonly [atMs: number, count: number];
