@@ -69,10 +69,10 @@ soak('checkBug() passes for a real mutant, and fails when no seed detects a bug'
 
 /** A fake bug that only `seeds` detect. It replaces the simulator, so the seeds never change. */
 function shownBy(id: string, seeds: number[], text = 'a text'): Mutant {
-  const find = 'export async function runScenario(scenario, options = {}) {';
+  const find = '): Promise<RunResult> {';
   const violation = `${JSON.stringify(seeds)}.includes(scenario.seed) ? { invariant: 'it holds', text: '${text}' } : undefined`;
   const replace = `${find} return { seed: scenario.seed, counts: { simulatedMs: 0 }, violation: ${violation} };`;
-  return { id, title: '', seen: '', edits: [{ file: 'lab/sim/simulation.js', find, replace }] };
+  return { id, title: '', seen: '', edits: [{ file: 'lab/sim/simulation.ts', find, replace }] };
 }
 
 const swarm = { seed: 1, invariant: 'it holds' };

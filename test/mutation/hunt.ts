@@ -4,8 +4,10 @@ import type { Piscina } from 'piscina';
 import type { Scenario } from '../../src/lab/sim/scenario.ts';
 import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.ts';
 import { drawScenario, type SwarmKind } from '../../src/lab/sim/swarm/swarm.ts';
-import { copyWith, seedsTestOf } from './copy.ts';
+import { copyWith } from './copy.ts';
 import type { Mutant } from './mutant.ts';
+
+const simulator = 'src/lab/sim/simulation.ts';
 
 interface Hunt {
   /** The first seed that violated an invariant, or `undefined` if none did. */
@@ -21,9 +23,11 @@ function kindOf({ changes, coordinator }: Mutant): SwarmKind {
 }
 
 /** The module whose `runSeeds` looks for a bug. */
-function seedsFileOf(mutant: Mutant, root: URL): string {
-  const seedsTest = seedsTestOf(mutant);
-  return new URL(seedsTest ? `test/${seedsTest}` : 'lab/sim/simulation.js', root).href;
+function seedsModuleOf(mutant: Mutant): string {
+  const other = (['sharing', 'ownership', 'directories'] as const).find((one) => mutant[one]);
+  if (other !== undefined) return `test/lab/sim/${other}/simulation.ts`;
+  const kind = (['queue', 'cache', 'etcd', 'network'] as const).find((one) => mutant[one]);
+  return kind === undefined ? simulator : `test/mutation/${kind}-seeds.ts`;
 }
 
 /** The damaged-disk simulation is ten times cheaper per seed, so it runs ten times as many. */
@@ -45,8 +49,8 @@ function invariantOf({ id }: Mutant, violation: RunResult['violation']): string 
 /** Runs seeds 1, 2, … until one violates an invariant. */
 export async function hunt(pool: Piscina, mutant: Mutant, wanted: number): Promise<Hunt> {
   const seedsMax = seedsFor(mutant, wanted);
-  await using copy = await copyWith(mutant);
-  const filename = seedsFileOf(mutant, copy.root);
+  await using copy = await copyWith(mutant, seedsModuleOf(mutant));
+  const { filename } = copy;
   let simulatedMs = 0;
   let seeds = 0;
   for (let firstSeed = 1; firstSeed <= seedsMax;) {
@@ -71,8 +75,8 @@ export async function runSeed(
   mutant: Mutant,
   seed: number,
 ): Promise<string | undefined> {
-  await using copy = await copyWith(mutant);
-  const filename = seedsFileOf(mutant, copy.root);
+  await using copy = await copyWith(mutant, seedsModuleOf(mutant));
+  const { filename } = copy;
   const task: SeedsTask = { firstSeed: seed, count: 1, ...kindOf(mutant) };
   const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
   return invariantOf(mutant, report?.violation);
@@ -100,8 +104,8 @@ export async function runPinned(
   seed: number,
 ): Promise<Pinned | undefined> {
   if (mutant.scenario === undefined) return undefined;
-  await using copy = await copyWith(mutant);
-  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  await using copy = await copyWith(mutant, simulator);
+  const { filename } = copy;
   const { violation }: RunResult = await pool.run(reseeded(mutant.scenario, seed), {
     filename,
     name: 'runScenario',

@@ -1,20 +1,17 @@
-/**
- * Defines the `Mutant` type: a known bug, described as edits that inject it into the compiled
- * source.
- */
+/** Defines the `Mutant` type: a known bug, described as edits that inject it into the source. */
 
 import type { Scenario } from '../../src/lab/sim/scenario.ts';
 
-/** A text replacement in a compiled file. `find` must occur there exactly once. */
+/** A text replacement in a source file. `find` must occur there exactly once. */
 export interface Edit {
-  /** The path relative to dist/src. */
+  /** The path relative to src/. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
 }
 
 export interface Mutant {
-  /** A kebab-case name, which is also the directory name of the mutated copy. */
+  /** A kebab-case name, which is also the name of the mutated copy. */
   readonly id: string;
   /** The bug's category, as a 1-based index into `pitfalls`. Omitted if none applies. */
   readonly pitfall?: number;

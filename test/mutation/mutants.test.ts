@@ -1,6 +1,6 @@
 /**
  * Tests that the list of mutants is consistent with the source and the documentation. A mutant is a
- * known bug that the mutation tests inject into a copy of the compiled source, and a pitfall is a
+ * known bug that the mutation tests inject into a copy of the source, and a pitfall is a
  * category of such bugs (see pitfalls.ts). CI divides the mutants into shards, which run as
  * separate jobs.
  */

@@ -84,7 +84,7 @@ export function pageOf(score: MutationScore): string {
   const lines = [
     '# Mutation tests',
     '',
-    "Mutation tests check that balsa's simulator can find real bugs. Each test injects one bug into a copy of the compiled",
+    "Mutation tests check that balsa's simulator can find real bugs. Each test injects one bug into a copy of the",
     'source. The modified copy is called a _mutant_. The bugs, which are defined in `test/mutation/`, either occurred in',
     "real systems or are risks of balsa's own design.",
     '',

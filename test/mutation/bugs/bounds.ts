@@ -10,7 +10,7 @@ export const bounds: readonly Mutant[] = [
     seen: 'balsa, release 93bf763',
     edits: [
       {
-        file: 'state-machine/sessions/session-table.js',
+        file: 'state-machine/sessions/session-table.ts',
         find: 'rules >= deferringRules',
         replace: 'false',
       },
@@ -22,7 +22,7 @@ export const bounds: readonly Mutant[] = [
     seen: 'not observed; written for these tests',
     edits: [
       {
-        file: 'client/reads/message-reads.js',
+        file: 'client/reads/message-reads.ts',
         find: '(!isCount && entries.length > 0)',
         replace: '!isCount',
       },

@@ -3,7 +3,7 @@ import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>
-  (find: string, replace: string): Edit => ({ file: `features/cache/${file}.js`, find, replace });
+  (find: string, replace: string): Edit => ({ file: `features/cache/${file}.ts`, find, replace });
 const danger = "a risk of balsa's design";
 
 const bugs: readonly Mutant[] = [

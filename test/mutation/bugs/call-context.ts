@@ -6,7 +6,7 @@ import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>
-  (find: string, replace: string): Edit => ({ file: `api/${file}.js`, find, replace });
+  (find: string, replace: string): Edit => ({ file: `api/${file}.ts`, find, replace });
 const release = 'balsa 0.8.0';
 
 const bugs: readonly Mutant[] = [

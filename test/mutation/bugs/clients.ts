@@ -18,7 +18,7 @@ export const clients: readonly Mutant[] = [
     seen: 'etcd-io/etcd #7331; redisraft #22; tikv #6340, #9239; sofa-jraft 8cdde763',
     edits: [
       {
-        file: 'raft/reads/read-index.js',
+        file: 'raft/reads/read-index.ts',
         find: 'return commitIndex >= leadership.termStartIndex;',
         replace: 'return true;',
       },
@@ -32,7 +32,7 @@ export const clients: readonly Mutant[] = [
     scenario: confirmedLate,
     edits: [
       {
-        file: 'raft/roles/leader.js',
+        file: 'raft/roles/leader.ts',
         find: 'peer.ackedReadId = Math.max(peer.ackedReadId, message.readId);',
         replace: 'peer.ackedReadId = state.reads.pendingReadId;',
       },
@@ -45,7 +45,7 @@ export const clients: readonly Mutant[] = [
     seen: 'hashicorp/raft #603; a classic mistake',
     edits: [
       {
-        file: 'raft/reads/read-index.js',
+        file: 'raft/reads/read-index.ts',
         find: 'completeReads(state, confirmedId, reads.index);',
         replace: 'completeReads(state, reads.pendingReadId, reads.index);',
       },
@@ -58,7 +58,7 @@ export const clients: readonly Mutant[] = [
     seen: 'RedisLabs/redisraft #22',
     edits: [
       {
-        file: 'replica/reads.js',
+        file: 'replica/reads.ts',
         find: 'one.index > lastApplied || ',
         replace: '',
       },
@@ -74,7 +74,7 @@ export const clients: readonly Mutant[] = [
     scenario: answeredLate,
     edits: [
       {
-        file: 'raft/roles/leader.js',
+        file: 'raft/roles/leader.ts',
         find: 'peer.ackedSentAt = Math.max(peer.ackedSentAt, message.sentAt);',
         replace: 'peer.ackedSentAt = state.timers.leaseNow;',
       },
@@ -88,7 +88,7 @@ export const clients: readonly Mutant[] = [
     scenario: handedOverWithinLease,
     edits: [
       {
-        file: 'raft/reads/lease.js',
+        file: 'raft/reads/lease.ts',
         find: '!checkQuorum || leadership.transferee !== undefined || leadership.isLeaseForfeited',
         replace: '!checkQuorum',
       },
@@ -103,7 +103,7 @@ export const clients: readonly Mutant[] = [
     scenario: { ...stalledWithinLease, seed: 2 },
     edits: [
       {
-        file: 'raft/quiescence.js',
+        file: 'raft/quiescence.ts',
         find: 'timers.leaseNow += ticks;',
         replace: 'timers.leaseNow += Math.min(ticks, options.heartbeatTicks);',
       },
@@ -119,7 +119,7 @@ export const clients: readonly Mutant[] = [
     scenario: replacedInSleep,
     edits: [
       {
-        file: 'raft/quiescence.js',
+        file: 'raft/quiescence.ts',
         find: 'timers.leaseNow += ticks;',
         replace: 'if (!isQuiescent(state)) timers.leaseNow += ticks;',
       },
@@ -135,12 +135,12 @@ export const clients: readonly Mutant[] = [
     scenario: deposedWithinLease,
     edits: [
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: 'return state.options.checkQuorum && !isTransfer && hasRecentLeaderContact(state);',
         replace: 'return false;',
       },
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: '!hasRecentLeaderContact(state)',
         replace: 'true',
       },
@@ -153,7 +153,7 @@ export const clients: readonly Mutant[] = [
     seen: 'etcd-io/etcd #18424; raftos #2; dissertation 6.3',
     edits: [
       {
-        file: 'state-machine/entry-applier.js',
+        file: 'state-machine/entry-applier.ts',
         find: 'return session.cachedResponse(batch.firstSerial);',
         replace: 'return undefined;',
       },
@@ -167,15 +167,15 @@ export const clients: readonly Mutant[] = [
     seen: 'etcd-io/etcd #18424',
     edits: [
       {
-        file: 'client/batches/sender.js',
-        find: 'if (wantsSerials(batch))\n                fresh.push(batch);\n            else if',
+        file: 'client/batches/sender.ts',
+        find: 'if (wantsSerials(batch)) fresh.push(batch);\n      else if',
         replace:
           'if (!batch.options.isRead && batch.registers === undefined) ' +
           '{ batch.delivery.session = undefined; fresh.push(batch); }\n            else if',
       },
       // Without this edit, the list of open batches could become circular and hang the client.
       {
-        file: 'client/batches/client-session.js',
+        file: 'client/batches/client-session.ts',
         find: 'previous = this.lastOpen();',
         replace: 'previous = batch.seen ? undefined : this.lastOpen(); batch.seen = true;',
       },
@@ -190,13 +190,13 @@ export const clients: readonly Mutant[] = [
     seen: 'logcabin 445f383; zmq-raft',
     edits: [
       {
-        file: 'state-machine/entry-applier.js',
+        file: 'state-machine/entry-applier.ts',
         find: 'time.advance(batch.timeMs);',
         replace:
           'state.sessions.isAsked = entry.onResponse !== undefined; time.advance(batch.timeMs);',
       },
       {
-        file: 'state-machine/sessions/session-table.js',
+        file: 'state-machine/sessions/session-table.ts',
         find: 'return group.use(session, nowMs);',
         replace: 'return this.isAsked ? group.use(session, nowMs) : session;',
       },
@@ -210,7 +210,7 @@ export const clients: readonly Mutant[] = [
     seen: 'sofa-jraft #1246',
     edits: [
       {
-        file: 'state-machine/entry-applier.js',
+        file: 'state-machine/entry-applier.ts',
         find: 'if (session && usesSerial)',
         replace: 'if (session && entry.onResponse)',
       },
@@ -223,13 +223,13 @@ export const clients: readonly Mutant[] = [
     seen: 'openraft 43dd8b6f; many Jepsen analyses',
     edits: [
       {
-        file: 'client/batches/sender.js',
-        find: "if (reason !== 'in-doubt')\n            clearDoubt(batch);",
+        file: 'client/batches/sender.ts',
+        find: "if (reason !== 'in-doubt') clearDoubt(batch);",
         replace: 'clearDoubt(batch);',
       },
       {
-        file: 'client/batches/sender.js',
-        find: 'if (!delivery.isDetoured)\n        delivery.doubts.rejected();',
+        file: 'client/batches/sender.ts',
+        find: 'if (!delivery.isDetoured) delivery.doubts.rejected();',
         replace: "while (delivery.doubts.outcome === 'unknown') delivery.doubts.rejected();",
       },
     ],
@@ -244,7 +244,7 @@ export const clients: readonly Mutant[] = [
     scenario: replacedUnderWaiters,
     edits: [
       {
-        file: 'replica/ready-processor.js',
+        file: 'replica/ready-processor.ts',
         find: "if (this.#leader.isSelf && role !== 'leader')",
         replace: 'if (false)',
       },
@@ -259,12 +259,12 @@ export const clients: readonly Mutant[] = [
     seen: 'openraft 43dd8b6f; braft #91',
     edits: [
       {
-        file: 'replica/ready-processor.js',
+        file: 'replica/ready-processor.ts',
         find: "if (this.#leader.isSelf && role !== 'leader')",
         replace: 'if (false)',
       },
       {
-        file: 'replica/proposals.js',
+        file: 'replica/proposals.ts',
         find: 'proposed.term === term ? { waiting',
         replace: 'true ? { waiting',
       },
@@ -279,7 +279,7 @@ export const clients: readonly Mutant[] = [
     seen: '@usex/raft appendLog',
     edits: [
       {
-        file: 'replica/applier.js',
+        file: 'replica/applier.ts',
         find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
         replace:
           "const isLeader = this.#parts.raft.role === 'leader';\n" +
@@ -287,7 +287,7 @@ export const clients: readonly Mutant[] = [
           'while (this.#lastApplied < commitIndex && bytesLeft > 0) {',
       },
       {
-        file: 'replica/applier.js',
+        file: 'replica/applier.ts',
         find: 'raft.applied(this.#lastApplied);',
         replace: 'raft.applied(Math.min(this.#lastApplied, raft.commitIndex));',
       },
@@ -303,7 +303,7 @@ export const clients: readonly Mutant[] = [
     scenario: responsesWithoutSpace,
     edits: [
       {
-        file: 'replica/replies.js',
+        file: 'replica/replies.ts',
         find: 'body: new Uint8Array(body)',
         replace: 'body: body.slice()',
       },
@@ -316,12 +316,12 @@ export const clients: readonly Mutant[] = [
     seen: 'nats-server eac92e553, b4506ec4a',
     edits: [
       {
-        file: 'replica/replica.js',
+        file: 'replica/replica.ts',
         find: 'this.#forwards.failOlderThan(oldest);',
         replace: '',
       },
       {
-        file: 'replica/ready-processor.js',
+        file: 'replica/ready-processor.ts',
         find: 'this.#forwards.failUnlessSentTo(this.#leader.actor);',
         replace: '',
       },
@@ -333,7 +333,7 @@ export const clients: readonly Mutant[] = [
     seen: 'balsa 0.8.0',
     edits: [
       {
-        file: 'client/batches/client-session.js',
+        file: 'client/batches/client-session.ts',
         find: 'return !isSettled && !delivery.hasGivenUp;',
         replace: 'return !isSettled;',
       },

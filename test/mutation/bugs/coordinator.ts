@@ -1,8 +1,8 @@
 /** Bugs in the coordinator of membership changes, and in the member list that it persists. */
 import type { Mutant } from '../mutant.ts';
 
-const change = 'cluster/membership/change.js';
-const coordinatorFile = 'cluster/membership/coordinator.js';
+const change = 'cluster/membership/change.ts';
+const coordinatorFile = 'cluster/membership/coordinator.ts';
 
 const bugs: readonly Mutant[] = [
   {
@@ -19,7 +19,7 @@ const bugs: readonly Mutant[] = [
     id: 'shrink-onto-damaged-copy',
     title: 'a membership change removes the healthy nodes and keeps only a node with corrupt data',
     seen: 'balsa, release 059256b',
-    edits: [{ file: 'storage/file-storage.js', find: 'yield* readBack(', replace: 'readBack(' }],
+    edits: [{ file: 'storage/file-storage.ts', find: 'yield* readBack(', replace: 'readBack(' }],
   },
   {
     id: 'take-back-in-doubt',
@@ -40,7 +40,7 @@ const bugs: readonly Mutant[] = [
     seen: 'a risk of cleaning up after a membership change',
     edits: [
       {
-        file: 'cluster/membership/leader-connection.js',
+        file: 'cluster/membership/leader-connection.ts',
         find: 'view.isStable && isWanted(view)',
         replace: 'isWanted(view)',
       },

@@ -12,7 +12,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: `${folder}/layout.js`,
+        file: `${folder}/layout.ts`,
         find: 'return Object.values(initialMembers).map(membersFilePath);',
         replace: 'return [];',
       },
@@ -25,7 +25,7 @@ const bugs: readonly Mutant[] = [
       'directory, next to intact nodes',
     seen: 'balsa, release 059256b',
     edits: [
-      { file: `${folder}/decision.js`, find: 'if (trace !== undefined)', replace: 'if (false)' },
+      { file: `${folder}/decision.ts`, find: 'if (trace !== undefined)', replace: 'if (false)' },
     ],
   },
   {
@@ -35,7 +35,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: `${folder}/rebootstrap.js`,
+        file: `${folder}/rebootstrap.ts`,
         find: 'formerClusterId ? [formerClusterId] : []',
         replace: '[]',
       },
@@ -47,7 +47,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: `${folder}/recovery-plan.js`,
+        file: `${folder}/recovery-plan.ts`,
         find: 'mostUpToDate([...inPlace, ...readable])',
         replace: '[...inPlace, ...readable][0]',
       },
@@ -59,7 +59,7 @@ const bugs: readonly Mutant[] = [
     seen: 'possible wherever each node stores its own member list',
     edits: [
       {
-        file: `${folder}/found-clusters.js`,
+        file: `${folder}/found-clusters.ts`,
         find: 'b.version - a.version ||',
         replace: 'a.version - b.version ||',
       },

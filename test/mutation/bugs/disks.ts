@@ -16,8 +16,8 @@ export const disks: readonly Mutant[] = [
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {
-        file: 'storage/wal/wal.js',
-        find: 'this.#file.sync();\n        this.#durableTo',
+        file: 'storage/wal/wal.ts',
+        find: 'this.#file.sync();\n    this.#durableTo',
         replace: 'this.#durableTo',
       },
     ],
@@ -30,8 +30,8 @@ export const disks: readonly Mutant[] = [
     scenario: { ...failedBeforePowerLoss, seed: 2 },
     edits: [
       {
-        file: 'storage/wal/wal.js',
-        find: 'this.#file.sync();\n        this.#durableTo',
+        file: 'storage/wal/wal.ts',
+        find: 'this.#file.sync();\n    this.#durableTo',
         replace: 'try { this.#file.sync(); } catch { }\n        this.#durableTo',
       },
     ],
@@ -44,7 +44,7 @@ export const disks: readonly Mutant[] = [
     scenario: { ...failedBeforePowerLoss, seed: 2 },
     edits: [
       {
-        file: 'storage/wal/wal.js',
+        file: 'storage/wal/wal.ts',
         find: 'this.#file.write(this.#staging.subarray(0, this.#staged), this.#writtenTo);',
         replace:
           'try { this.#file.write(this.#staging.subarray(0, this.#staged), this.#writtenTo); } ' +
@@ -59,7 +59,7 @@ export const disks: readonly Mutant[] = [
     seen: 'etcd-io/etcd #14370; rabbitmq/ra 324d9bc5',
     edits: [
       {
-        file: 'storage/file-storage.js',
+        file: 'storage/file-storage.ts',
         find: 'this.#waiting.push(done);',
         replace: 'done();\n        this.#waiting.push(done);',
       },
@@ -74,7 +74,7 @@ export const disks: readonly Mutant[] = [
     seen: 'hashicorp/raft #661; willemt/raft #47; ClickHouse #111454',
     edits: [
       {
-        file: 'storage/file-storage.js',
+        file: 'storage/file-storage.ts',
         find: 'this.log.saveHardState(hardState);',
         replace:
           'const old = this.log.hardState.currentTerm;\n' +
@@ -94,7 +94,7 @@ export const disks: readonly Mutant[] = [
     seen: 'PySyncObj #84, #202; seaweedfs/raft #9',
     edits: [
       {
-        file: 'storage/wal/wal-record.js',
+        file: 'storage/wal/wal-record.ts',
         find: 'Buffer.concat([numbers(currentTerm), Buffer.from(votedFor)])',
         replace: 'numbers(currentTerm)',
       },
@@ -110,12 +110,12 @@ export const disks: readonly Mutant[] = [
     scenario: rotInTheMiddle,
     edits: [
       {
-        file: 'storage/wal/wal-record.js',
+        file: 'storage/wal/wal-record.ts',
         find: "isClaimed ? 'corrupt' : 'torn'",
         replace: "'torn'",
       },
       // The synced offset in the segment's header would reveal the truncation.
-      { file: 'storage/wal/wal-recovery.js', find: 'end.offset < syncedEnd', replace: 'false' },
+      { file: 'storage/wal/wal-recovery.ts', find: 'end.offset < syncedEnd', replace: 'false' },
     ],
   },
   {
@@ -125,7 +125,7 @@ export const disks: readonly Mutant[] = [
     seen: 'PySyncObj; a classic mistake',
     edits: [
       {
-        file: 'storage/wal/wal-record.js',
+        file: 'storage/wal/wal-record.ts',
         find: 'if (crc !== bytes.readUInt32LE(offset))',
         replace: 'if (crc < 0)',
       },
@@ -141,12 +141,12 @@ export const disks: readonly Mutant[] = [
       'and only if it directly follows the previous record',
     edits: [
       {
-        file: 'storage/wal/wal.js',
+        file: 'storage/wal/wal.ts',
         find: 'file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);',
         replace: '',
       },
       {
-        file: 'storage/wal/wal.js',
+        file: 'storage/wal/wal.ts',
         find: 'active.bytes.fill(0, offset, zeroFrom);',
         replace: '',
       },
@@ -161,8 +161,8 @@ export const disks: readonly Mutant[] = [
     scenario: powerAgainAndAgain,
     edits: [
       {
-        file: 'storage/wal/wal-segment.js',
-        find: 'this.#fs.syncDirectory(this.#directory);\n        return',
+        file: 'storage/wal/wal-segment.ts',
+        find: 'this.#fs.syncDirectory(this.#directory);\n    return',
         replace: 'return',
       },
     ],
@@ -174,8 +174,8 @@ export const disks: readonly Mutant[] = [
     seen: 'ClickHouse #111454; nats-server, lost stream snapshots',
     edits: [
       {
-        file: 'storage/snapshot/piece-file.js',
-        find: 'this.#writeHead();\n        this.#file.sync();',
+        file: 'storage/snapshot/piece-file.ts',
+        find: 'this.#writeHead();\n    this.#file.sync();',
         replace: 'this.#writeHead();',
       },
     ],
@@ -187,7 +187,7 @@ export const disks: readonly Mutant[] = [
     seen: 'canonical/raft #191 (the same race in different code)',
     edits: [
       {
-        file: 'storage/snapshot/piece-file.js',
+        file: 'storage/snapshot/piece-file.ts',
         find: 'this.#fs.syncDirectory(dirname(this.#paths.path));',
         replace: '',
       },
@@ -202,7 +202,7 @@ export const disks: readonly Mutant[] = [
     scenario: { ...powerAfterSnapshot, seed: 11 },
     edits: [
       {
-        file: 'storage/file-storage.js',
+        file: 'storage/file-storage.ts',
         find:
           'this.#fallbackIndex = continues ' +
           '&& !hasShrunk && !this.disk.isScarce ? before : index;',
@@ -222,7 +222,7 @@ export const disks: readonly Mutant[] = [
     seen: 'rabbitmq/ra #562; PySyncObj #197',
     edits: [
       {
-        file: 'storage/file-storage.js',
+        file: 'storage/file-storage.ts',
         find: 'this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));',
         replace: '',
       },
@@ -238,13 +238,13 @@ export const disks: readonly Mutant[] = [
     scenario: tailBeyondSnapshotOnDisk,
     edits: [
       {
-        file: 'storage/file-storage.js',
+        file: 'storage/file-storage.ts',
         find: 'const continues = this.log.termAt(index) === term;',
         replace: 'const continues = index <= this.log.lastIndex;',
       },
       {
         // The in-memory log tells the on-disk log where to start, and would mask the bug.
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'const continues = this.termAt(index) === term;',
         replace: 'const continues = index <= this.lastIndex;',
       },
@@ -258,13 +258,13 @@ export const disks: readonly Mutant[] = [
     scenario: replacedBeforeRestartOnDisk,
     edits: [
       {
-        file: 'storage/wal/wal-recovery.js',
+        file: 'storage/wal/wal-recovery.ts',
         find: 'this.#lastIndex = index;',
         replace: 'this.#lastIndex = Math.max(index, this.#lastIndex);',
       },
       {
-        file: 'storage/wal/wal-recovery.js',
-        find: 'this.#rows.length = index - first;\n        this.#rows.push(row);',
+        file: 'storage/wal/wal-recovery.ts',
+        find: 'this.#rows.length = index - first;\n    this.#rows.push(row);',
         replace: 'this.#rows[index - first] = row;',
       },
     ],
@@ -276,7 +276,7 @@ export const disks: readonly Mutant[] = [
     seen: 'openraft 71a290cd; RedisLabs/raft #49',
     edits: [
       {
-        file: 'storage/wal/wal-record.js',
+        file: 'storage/wal/wal-record.ts',
         find: 'termBeforeFirst: numberAt(bytes, at + 2 * f64),',
         replace: 'termBeforeFirst: 0,',
       },
@@ -289,7 +289,7 @@ export const disks: readonly Mutant[] = [
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {
-        file: 'storage/open-log.js',
+        file: 'storage/open-log.ts',
         find: 'if (hasRun)',
         replace: 'if (false)',
       },

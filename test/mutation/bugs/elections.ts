@@ -11,7 +11,7 @@ export const elections: readonly Mutant[] = [
     seen: 'PySyncObj #84, #202; seaweedfs/raft #9; NodeDB #161',
     edits: [
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: "sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted }",
         replace: "send(state, message.from, { kind: 'request-vote-response', granted }",
       },
@@ -24,7 +24,7 @@ export const elections: readonly Mutant[] = [
     seen: 'sofa-jraft #1245',
     edits: [
       {
-        file: 'raft/roles/candidate.js',
+        file: 'raft/roles/candidate.ts',
         find: "sendAfterDurable(state, to, { kind: 'request-vote'",
         replace: "send(state, to, { kind: 'request-vote'",
       },
@@ -37,7 +37,7 @@ export const elections: readonly Mutant[] = [
     seen: 'etcd-io/etcd #14370 (adapted to votes)',
     edits: [
       {
-        file: 'raft/roles/candidate.js',
+        file: 'raft/roles/candidate.ts',
         find: 'becomeCandidate(state);',
         replace: 'becomeCandidate(state);\n    recordOwnVote(state);',
       },
@@ -50,7 +50,7 @@ export const elections: readonly Mutant[] = [
     seen: 'hashicorp/raft #661; willemt/raft #47; ClickHouse #111454',
     edits: [
       {
-        file: 'replica/ready-processor.js',
+        file: 'replica/ready-processor.ts',
         find: 'this.#storage.saveHardState(hardState);',
         replace:
           'if (hardState.votedFor) this.#storage.saveHardState({ ' +
@@ -67,7 +67,7 @@ export const elections: readonly Mutant[] = [
     seen: 'microsoft/CCF #5891, #8094; nats-server f4aca783c, bf8ebe7dd; akka-raft #56',
     edits: [
       {
-        file: 'raft/roles/transition.js',
+        file: 'raft/roles/transition.ts',
         find: "state.role = 'follower';",
         replace: "state.role = 'follower';\n    state.votedFor = undefined;",
       },
@@ -82,17 +82,17 @@ export const elections: readonly Mutant[] = [
     seen: 'possible wherever the storage does not validate changes to the vote',
     edits: [
       {
-        file: 'raft/roles/transition.js',
+        file: 'raft/roles/transition.ts',
         find: "state.role = 'follower';",
         replace: "state.role = 'follower';\n    state.votedFor = undefined;",
       },
       {
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'assertFollows(this.hardState, hardState);',
         replace: '',
       },
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: 'votedFor === undefined && leaderId === undefined',
         replace: 'votedFor === undefined',
       },
@@ -105,7 +105,7 @@ export const elections: readonly Mutant[] = [
     seen: 'willemt/raft bdabd1d',
     edits: [
       {
-        file: 'raft/roles/transition.js',
+        file: 'raft/roles/transition.ts',
         find: 'state.timers.leaderContactAt = state.timers.now;',
         replace: 'state.timers.leaderContactAt = state.timers.now;\n    state.votedFor = leaderId;',
       },
@@ -120,8 +120,8 @@ export const elections: readonly Mutant[] = [
     seen: 'xraft #27; jgroups-raft #24; coyote-samples #8; PySyncObj',
     edits: [
       {
-        file: 'raft/roles/candidate.js',
-        find: 'if (!state.votes.has(from))\n        state.votes.set(from, granted);',
+        file: 'raft/roles/candidate.ts',
+        find: 'if (!state.votes.has(from)) state.votes.set(from, granted);',
         replace:
           'const voter = state.votes.has(from) ? ' +
           'votersOf(state.configuration).find((id) => !state.votes.has(id)) ?? from : from;\n' +
@@ -136,7 +136,7 @@ export const elections: readonly Mutant[] = [
     seen: 'akka-raft #30',
     edits: [
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: 'if (lastLogTerm !== lastTerm(log))',
         replace: 'return true;\n    if (lastLogTerm !== lastTerm(log))',
       },
@@ -152,17 +152,17 @@ export const elections: readonly Mutant[] = [
     scenario: longAgainstNew,
     edits: [
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: 'if (lastLogTerm !== lastTerm(log))',
         replace: 'if (lastLogIndex !== lastIndex(log))',
       },
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: 'return lastLogTerm > lastTerm(log);',
         replace: 'return lastLogIndex > lastIndex(log);',
       },
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: 'return lastLogIndex >= lastIndex(log);',
         replace: 'return lastLogTerm >= lastTerm(log);',
       },
@@ -175,7 +175,7 @@ export const elections: readonly Mutant[] = [
     seen: 'openraft 511f33c7',
     edits: [
       {
-        file: 'raft/step.js',
+        file: 'raft/step.ts',
         find: 'message.term > state.currentTerm && !isGrantedPreVote(message)',
         replace: 'message.term > state.currentTerm',
       },
@@ -188,7 +188,7 @@ export const elections: readonly Mutant[] = [
     seen: 'hashicorp/raft 163a55f',
     edits: [
       {
-        file: 'raft/quorum.js',
+        file: 'raft/quorum.ts',
         find: 'majorityOf(voters.length)',
         replace: 'Math.ceil(voters.length / 2)',
       },
@@ -201,7 +201,7 @@ export const elections: readonly Mutant[] = [
     seen: 'openraft #1802, d60f1e85',
     edits: [
       {
-        file: 'raft/quorum.js',
+        file: 'raft/quorum.ts',
         find: 'majorityOf(voters.length)',
         replace: 'Math.max(1, Math.floor(voters.length / 2))',
       },
@@ -215,7 +215,7 @@ export const elections: readonly Mutant[] = [
     scenario: begunAtOnce,
     edits: [
       {
-        file: 'replica/boot.js',
+        file: 'replica/boot.ts',
         find: 'new Prng(seed).fork(',
         replace: 'new Prng(seed).fork(true ? 0 : ',
       },
@@ -231,7 +231,7 @@ export const elections: readonly Mutant[] = [
     scenario: calledAgainAndAgain,
     edits: [
       {
-        file: 'raft/election.js',
+        file: 'raft/election.ts',
         find: '(canVote || votedFor === message.from) && isUpToDate(state, message)',
         replace:
           '(canVote || votedFor === message.from) && (message.isTransfer || isUpToDate(state, ' +
@@ -249,8 +249,8 @@ export const elections: readonly Mutant[] = [
     scenario: toldLate,
     edits: [
       {
-        file: 'raft/roles/succession.js',
-        find: 'if (state.currentTerm > term)\n        return;\n    becomeFollower(state, term);',
+        file: 'raft/roles/succession.ts',
+        find: 'if (state.currentTerm > term) return;\n  becomeFollower(state, term);',
         replace: 'becomeFollower(state, Math.max(term, state.currentTerm));',
       },
     ],
@@ -264,8 +264,8 @@ export const elections: readonly Mutant[] = [
     scenario: diesSlowly,
     edits: [
       {
-        file: 'lab/sim/cluster.js',
-        find: 'for (const node of this.#nodesWithIds(ids))\n            node.crash();',
+        file: 'lab/sim/cluster.ts',
+        find: 'for (const node of this.#nodesWithIds(ids)) node.crash();',
         replace:
           'for (const node of this.#nodesWithIds(ids)) { const { role, currentTerm } = ' +
           'node.booted?.raft ?? {}; if (role === "leader") this.announceDeath(currentTerm); ' +
@@ -279,8 +279,8 @@ export const elections: readonly Mutant[] = [
     seen: 'common in educational implementations',
     edits: [
       {
-        file: 'raft/roles/transition.js',
-        find: 'state.leadership = undefined;\n    if (term',
+        file: 'raft/roles/transition.ts',
+        find: 'state.leadership = undefined;\n  if (term',
         replace: 'if (term',
       },
     ],

@@ -3,7 +3,7 @@ import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>
-  (find: string, replace: string): Edit => ({ file: `etcd/${file}.js`, find, replace });
+  (find: string, replace: string): Edit => ({ file: `etcd/${file}.ts`, find, replace });
 const pool = editOf('leases/ttl-pool');
 const danger = "a risk of balsa's design";
 

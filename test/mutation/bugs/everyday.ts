@@ -59,7 +59,7 @@ export const everyday: readonly Mutant[] = [
     scenario: scanned,
     edits: [
       {
-        file: 'replica/watches/history-holds.js',
+        file: 'replica/watches/history-holds.ts',
         find: 'history.held = Math.min(lowerBound, this.#oldestRevision);',
         replace: '',
       },
@@ -73,8 +73,8 @@ export const everyday: readonly Mutant[] = [
     scenario: filled,
     edits: [
       {
-        file: 'state-machine/commands/dispatch.js',
-        find: 'if (command.op === op.deleteSpan)\n',
+        file: 'state-machine/commands/dispatch.ts',
+        find: 'if (command.op === op.deleteSpan)',
         replace:
           'if (command.op === op.deleteSpan && state.contents.records.byteLength > 15_000) ' +
           'return void response.push(outcome.full); if (command.op === op.deleteSpan)\n',
@@ -89,7 +89,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('deadlines', restart),
     edits: [
       {
-        file: 'state-machine/store-time.js',
+        file: 'state-machine/store-time.ts',
         find: 'const nowMs = this.atWallClock(clockMs + offsetMs);',
         replace: 'const nowMs = this.nowMs || this.atWallClock(clockMs + offsetMs);',
       },
@@ -103,7 +103,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('deadlines'),
     edits: [
       {
-        file: 'replica/leases/lease-expiry.js',
+        file: 'replica/leases/lease-expiry.ts',
         find: 'if (!isOver && !orphans?.length)',
         replace: 'if (!orphans?.length)',
       },
@@ -117,7 +117,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('deadlines'),
     edits: [
       {
-        file: 'replica/reads.js',
+        file: 'replica/reads.ts',
         find: 'this.#parts.machine.mustWait(batch, askedMs)',
         replace: 'false',
       },
@@ -131,7 +131,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('deadlines'),
     edits: [
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'deadlineOf(leaseId))',
         replace: 'deadlineOf(leaseId) + 500)',
       },
@@ -145,7 +145,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('deadlines', weekLater),
     edits: [
       {
-        file: 'state-machine/store-time.js',
+        file: 'state-machine/store-time.ts',
         find: 'this.#wallClockShiftMs = offsetMs - this.#shiftMs;',
         replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#wallClockShiftMs);',
       },
@@ -159,7 +159,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('payments', restart, weekLater),
     edits: [
       {
-        file: 'state-machine/store-time.js',
+        file: 'state-machine/store-time.ts',
         find: 'return this.nowMs - this.#unprovenMs;',
         replace: 'return this.nowMs;',
       },
@@ -174,7 +174,7 @@ export const everyday: readonly Mutant[] = [
     scenario: { ...running('locks'), seed: 1 },
     edits: [
       {
-        file: 'state-machine/commands/key-commands.js',
+        file: 'state-machine/commands/key-commands.ts',
         find: 'let count = 0;',
         replace:
           'contents.leases.end(contents.leases.locks.holderOf(command.key())); let count = 0;',
@@ -189,8 +189,8 @@ export const everyday: readonly Mutant[] = [
     scenario: running('queue'),
     edits: [
       {
-        file: 'state-machine/leases/lock-table.js',
-        find: 'queue.last.after = link;\n        queue.last = link;',
+        file: 'state-machine/leases/lock-table.ts',
+        find: 'queue.last.after = link;\n    queue.last = link;',
         replace:
           'link.before = queue.first; link.after = queue.first.after; queue.first.after = link; ' +
           'if (link.after) link.after.before = link; else queue.last = link;',
@@ -205,7 +205,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('queue', ...threadExits),
     edits: [
       {
-        file: 'replica/leases/lease-expiry.js',
+        file: 'replica/leases/lease-expiry.ts',
         find: 'return client.isOver || client.incarnation !== incarnation;',
         replace: 'return false;',
       },
@@ -219,11 +219,11 @@ export const everyday: readonly Mutant[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'replica/replica.js',
-        find: 'const hasStateWork = !isBusy &&',
+        file: 'replica/replica.ts',
+        find: 'const hasStateWork =\n      !isBusy &&',
         replace:
           'if (isBusy) this.#reads.serve(this.lastApplied, {}); ' +
-          'const hasStateWork = !isBusy &&',
+          'const hasStateWork =\n      !isBusy &&',
       },
     ],
   },
@@ -237,7 +237,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'state-machine/expiry.js',
+        file: 'state-machine/expiry.ts',
         find: 'records.delete(key);',
         replace: 'records.delete(key); records.publish();',
       },
@@ -251,7 +251,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'state-machine/commands/key-commands.js',
+        file: 'state-machine/commands/key-commands.ts',
         find: 'count += 1;\n',
         replace: 'count += 1; continue;\n',
       },
@@ -264,7 +264,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'api/writes/key-writes.js',
+        file: 'api/writes/key-writes.ts',
         find: "this.#write('setMany', operations, call,",
         replace: "this.#write('setMany', [...operations, operations.at(-1)], call,",
       },
@@ -277,7 +277,7 @@ export const everyday: readonly Mutant[] = [
     scenario: filled,
     edits: [
       {
-        file: 'state-machine/commands/commit.js',
+        file: 'state-machine/commands/commit.ts',
         find: '!needsReserve && hasCapacityFor(atomic, contents)',
         replace: 'true',
       },
@@ -289,7 +289,7 @@ export const everyday: readonly Mutant[] = [
     seen: 'any cache whose hits are not validated',
     edits: [
       {
-        file: 'state-machine/keys/key-index.js',
+        file: 'state-machine/keys/key-index.ts',
         find: 'key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd)',
         replace: 'key !== 0',
       },
@@ -305,7 +305,7 @@ export const everyday: readonly Mutant[] = [
     scenario: running('locks'),
     edits: [
       {
-        file: 'client/leases/holdings.js',
+        file: 'client/leases/holdings.ts',
         find: 'if (this.#waits.has(wait))',
         replace: 'if (false)',
       },
@@ -317,7 +317,7 @@ export const everyday: readonly Mutant[] = [
     seen: "a risk of balsa's design",
     scenario: running('moves'),
     edits: [
-      { file: 'state-machine/commands/move-command.js', find: 'records.delete(key);', replace: '' },
+      { file: 'state-machine/commands/move-command.ts', find: 'records.delete(key);', replace: '' },
     ],
   },
 ];

@@ -11,7 +11,7 @@ export const logs: readonly Mutant[] = [
     seen: 'logcabin #44; nats-server c8687fc4d; liferaft',
     edits: [
       {
-        file: 'raft/replication.js',
+        file: 'raft/replication.ts',
         find: 'index > state.commitIndex && termAt(log, index) === state.currentTerm',
         replace: 'index > state.commitIndex',
       },
@@ -25,7 +25,7 @@ export const logs: readonly Mutant[] = [
     seen: 'openraft 9540c904; PySyncObj; nats-server f871570fb',
     edits: [
       {
-        file: 'raft/roles/follower.js',
+        file: 'raft/roles/follower.ts',
         find: 'if (index < log.baseIndex || ownTerm === term)',
         replace: 'if (index < log.baseIndex)',
       },
@@ -38,13 +38,13 @@ export const logs: readonly Mutant[] = [
     seen: 'willemt/raft 396f7b7; openraft ac3e5a89',
     edits: [
       {
-        file: 'raft/roles/follower.js',
+        file: 'raft/roles/follower.ts',
         find: 'if (index < log.baseIndex || ownTerm === term)',
         replace: 'if (index < log.baseIndex)',
       },
       {
-        file: 'raft/roles/follower.js',
-        find: 'assert(index > state.commitIndex,',
+        file: 'raft/roles/follower.ts',
+        find: 'assert(\n        index > state.commitIndex,',
         replace: 'assert(true,',
       },
     ],
@@ -55,7 +55,7 @@ export const logs: readonly Mutant[] = [
     seen: 'PySyncObj; @usex/raft',
     edits: [
       {
-        file: 'raft/roles/follower.js',
+        file: 'raft/roles/follower.ts',
         find: 'prevLogIndex < log.baseIndex || termAt(log, prevLogIndex) === message.prevLogTerm',
         replace: 'prevLogIndex <= lastIndex(log)',
       },
@@ -70,13 +70,13 @@ export const logs: readonly Mutant[] = [
     seen: 'cowsql/raft 000eacf2; rabbitmq/ra #508; PySyncObj',
     edits: [
       {
-        file: 'raft/state.js',
+        file: 'raft/state.ts',
         find: 'Math.min(leaderCommit, verifiedThrough(state))',
         replace: 'Math.min(leaderCommit, lastIndex(state.log))',
       },
       {
-        file: 'raft/replication.js',
-        find: 'const leaderCommit = Math.min(peer.matchIndex, state.commitIndex);\n    peer',
+        file: 'raft/replication.ts',
+        find: 'const leaderCommit = Math.min(peer.matchIndex, state.commitIndex);\n  peer',
         replace: 'const leaderCommit = state.commitIndex;\n    peer',
       },
     ],
@@ -89,7 +89,7 @@ export const logs: readonly Mutant[] = [
     scenario: acknowledgedBefore,
     edits: [
       {
-        file: 'raft/step.js',
+        file: 'raft/step.ts',
         find: 'if (message.term < state.currentTerm)',
         replace:
           "if (message.term < state.currentTerm && message.kind !== 'append-entries-response')",
@@ -103,8 +103,8 @@ export const logs: readonly Mutant[] = [
     seen: 'ongardie/raft.tla #18, #19',
     edits: [
       {
-        file: 'raft/replication.js',
-        find: 'if (matchIndex < peer.matchIndex)\n        return;',
+        file: 'raft/replication.ts',
+        find: 'if (matchIndex < peer.matchIndex) return;',
         replace: '',
       },
     ],
@@ -118,17 +118,17 @@ export const logs: readonly Mutant[] = [
     seen: 'etcd 76f1249',
     edits: [
       {
-        file: 'raft/replication.js',
-        find: "if (peer.state === 'replicate') {\n        // The",
+        file: 'raft/replication.ts',
+        find: "if (peer.state === 'replicate') {\n    // The",
         replace: 'if (false) {\n        // The',
       },
       {
-        file: 'raft/replication.js',
-        find: 'if (message.prevLogIndex !== peer.nextIndex - 1)\n        return;',
+        file: 'raft/replication.ts',
+        find: 'if (message.prevLogIndex !== peer.nextIndex - 1) return;',
         replace: '',
       },
       {
-        file: 'raft/replication.js',
+        file: 'raft/replication.ts',
         find: 'Math.max(Math.min(hint + 1, prevLogIndex), peer.matchIndex + 1)',
         replace: 'Math.max(1, Math.min(hint + 1, prevLogIndex))',
       },
@@ -141,7 +141,7 @@ export const logs: readonly Mutant[] = [
     seen: 'MicroRaft c768342 (a different ordering bug)',
     edits: [
       {
-        file: 'raft/quorum.js',
+        file: 'raft/quorum.ts',
         find: '(values[at - 1] ?? 0) < value',
         replace: 'String(values[at - 1]) < String(value)',
       },
@@ -154,7 +154,7 @@ export const logs: readonly Mutant[] = [
     seen: 'etcd-io/etcd #14370; Jepsen: NATS 2.12.1',
     edits: [
       {
-        file: 'raft/outbox.js',
+        file: 'raft/outbox.ts',
         find: 'const queue = state.outbox.messagesAfterDurable;',
         replace: 'const queue = state.outbox.messages;',
       },
@@ -167,7 +167,7 @@ export const logs: readonly Mutant[] = [
     seen: 'openraft a9f696a9; rabbitmq/ra 324d9bc5',
     edits: [
       {
-        file: 'raft/replication.js',
+        file: 'raft/replication.ts',
         find: 'voter === id ? log.stableIndex',
         replace: 'voter === id ? lastIndex(log)',
       },
@@ -180,7 +180,7 @@ export const logs: readonly Mutant[] = [
     seen: 'a risk of responding before the next sync',
     edits: [
       {
-        file: 'replica/ready-processor.js',
+        file: 'replica/ready-processor.ts',
         find: 'this.#unsynced = ready;',
         replace: 'this.#raft.durable(this.#raft.lastLogIndex, this.#raft.lastLogTerm);',
       },
@@ -192,7 +192,7 @@ export const logs: readonly Mutant[] = [
     seen: 'a risk of holding writes back on a slow disk',
     scenario: steadyOnSlowDisks,
     edits: [
-      { file: 'replica/replica.js', find: 'if (this.#proposals.isEmpty)', replace: 'if (true)' },
+      { file: 'replica/replica.ts', find: 'if (this.#proposals.isEmpty)', replace: 'if (true)' },
     ],
   },
   {
@@ -202,7 +202,7 @@ export const logs: readonly Mutant[] = [
     seen: 'etcd async_storage_writes_append_aba_race',
     edits: [
       {
-        file: 'replica/ready-processor.js',
+        file: 'replica/ready-processor.ts',
         find: 'this.#raft.durable(index, term, batch);',
         replace: 'this.#raft.durable(this.#storage.log.lastIndex, this.#raft.currentTerm);',
       },
@@ -217,8 +217,8 @@ export const logs: readonly Mutant[] = [
     seen: 'openraft #1960',
     edits: [
       {
-        file: 'replica/ready-processor.js',
-        find: 'this.#storage.sync(() => {\n            this.#sender.send(messagesAfterDurable);',
+        file: 'replica/ready-processor.ts',
+        find: 'this.#storage.sync(() => {\n      this.#sender.send(messagesAfterDurable);',
         replace: 'this.#sender.send(messagesAfterDurable);\n        this.#storage.sync(() => {',
       },
     ],
@@ -229,7 +229,7 @@ export const logs: readonly Mutant[] = [
     seen: 'the Raft paper, section 8; zmq-raft',
     edits: [
       {
-        file: 'raft/roles/transition.js',
+        file: 'raft/roles/transition.ts',
         find: 'append(log, { index: termStartIndex, term: currentTerm,',
         replace: 'void (log, { index: termStartIndex, term: currentTerm,',
       },
@@ -243,7 +243,7 @@ export const logs: readonly Mutant[] = [
     scenario: drawScenario(67),
     edits: [
       {
-        file: 'raft/retransmission.js',
+        file: 'raft/retransmission.ts',
         find: 'peer.matchIndex < peer.nextIndex - 1',
         replace: 'false',
       },
@@ -256,7 +256,7 @@ export const logs: readonly Mutant[] = [
     seen: 'openraft #1828, 6d53aa12',
     edits: [
       {
-        file: 'raft/retransmission.js',
+        file: 'raft/retransmission.ts',
         find: '? peer.probeSent :',
         replace: '? false :',
       },
@@ -270,7 +270,7 @@ export const logs: readonly Mutant[] = [
     seen: 'yugabyte-db #32876',
     edits: [
       {
-        file: 'raft/replication.js',
+        file: 'raft/replication.ts',
         find: 'Math.max(Math.min(hint + 1, prevLogIndex), peer.matchIndex + 1)',
         replace: 'Math.max(prevLogIndex + 1, peer.matchIndex + 1)',
       },
@@ -283,7 +283,7 @@ export const logs: readonly Mutant[] = [
     seen: 'openraft 71a290cd; MicroRaft d300e13',
     edits: [
       {
-        file: 'replica/snapshots/log-space.js',
+        file: 'replica/snapshots/log-space.ts',
         find: 'Math.min(storage.log.snapshotIndex, raft.stableIndex,',
         replace: 'Math.min(raft.stableIndex,',
       },
@@ -298,8 +298,8 @@ export const logs: readonly Mutant[] = [
     seen: 'rabbitmq/ra #607',
     edits: [
       {
-        file: 'raft/roles/follower.js',
-        find: 'advanceCommitTo(state, message.leaderCommit);\n    respondToHeartbeat',
+        file: 'raft/roles/follower.ts',
+        find: 'advanceCommitTo(state, message.leaderCommit);\n  respondToHeartbeat',
         replace: 'respondToHeartbeat',
       },
     ],
@@ -313,7 +313,7 @@ export const logs: readonly Mutant[] = [
     seen: 'sofa-jraft #1246; openraft 1d5cc706',
     edits: [
       {
-        file: 'replica/proposer.js',
+        file: 'replica/proposer.ts',
         find: 'processReady();',
         replace: '',
       },

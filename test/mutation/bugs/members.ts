@@ -30,7 +30,7 @@ const grownToFive: Scenario = {
   ],
 };
 
-const reconfiguration = 'raft/membership/reconfiguration.js';
+const reconfiguration = 'raft/membership/reconfiguration.ts';
 
 const bugs: readonly Mutant[] = [
   {
@@ -40,7 +40,7 @@ const bugs: readonly Mutant[] = [
     seen: 'nats-server efabcbf87, f618bca80; openraft d000ee20',
     edits: [
       {
-        file: 'raft/replication.js',
+        file: 'raft/replication.ts',
         find: 'const index = quorumValue(configuration, (voter) =>',
         replace: `const { voters, outgoing = [], learners } = configuration;
           const gone = [...progress.values()].filter((peer) => {
@@ -58,12 +58,12 @@ const bugs: readonly Mutant[] = [
     seen: 'rabbitmq/ra #525; openraft #1805',
     edits: [
       {
-        file: 'raft/roles/leader.js',
+        file: 'raft/roles/leader.ts',
         find: 'if (!isVoter(configuration, to))',
         replace: 'if (false)',
       },
       {
-        file: 'raft/roles/candidate.js',
+        file: 'raft/roles/candidate.ts',
         find: 'if (isVoter(state.configuration, state.id))',
         replace: 'if (true)',
       },
@@ -76,7 +76,7 @@ const bugs: readonly Mutant[] = [
     seen: 'openraft dba24036, #1808; nats-server 1fae6111c',
     edits: [
       {
-        file: 'state-machine/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.ts',
         find: 'membership && { membership };',
         replace: 'undefined;',
       },
@@ -87,14 +87,14 @@ const bugs: readonly Mutant[] = [
     pitfall: 25,
     title: 'a node keeps its old cluster configuration after installing a snapshot',
     seen: 'openraft 01e813a5',
-    edits: [{ file: 'raft/snapshot.js', find: 'adoptConfiguration(state);', replace: '' }],
+    edits: [{ file: 'raft/snapshot.ts', find: 'adoptConfiguration(state);', replace: '' }],
   },
   {
     id: 'members-wrong-at-start',
     pitfall: 25,
     title: 'a restarting node ignores the cluster configuration in its snapshot',
     seen: 'openraft 849b2d07',
-    edits: [{ file: 'replica/boot.js', find: '...(membership && { membership }),', replace: '' }],
+    edits: [{ file: 'replica/boot.ts', find: '...(membership && { membership }),', replace: '' }],
   },
   {
     id: 'promotion-not-in-snapshot',
@@ -103,7 +103,7 @@ const bugs: readonly Mutant[] = [
     seen: 'etcd-io/etcd #20793; rabbitmq/ra e373a647',
     edits: [
       {
-        file: 'state-machine/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.ts',
         find: 'membership && { membership };',
         replace: `membership && { membership: !membership.configuration.outgoing ? membership : {
           index: membership.index,
@@ -147,7 +147,7 @@ const bugs: readonly Mutant[] = [
     seen: 'nats-server 12fff3a32',
     edits: [
       {
-        file: 'raft/quorum.js',
+        file: 'raft/quorum.ts',
         find: 'Math.min(incoming, majorityValue(outgoing, reachedBy))',
         replace: 'majorityValue(outgoing, reachedBy)',
       },
@@ -161,7 +161,7 @@ const bugs: readonly Mutant[] = [
     seen: 'rabbitmq/ra 82e5ca2f',
     edits: [
       {
-        file: 'raft/log.js',
+        file: 'raft/log.ts',
         find: 'while (newestMembership(log).index >= index)',
         replace: 'while (false)',
       },
@@ -174,8 +174,8 @@ const bugs: readonly Mutant[] = [
     seen: 'eBay/NuRaft #67; etcd bd3c759',
     edits: [
       {
-        file: 'raft/roles/transition.js',
-        find: 'isChanging: state.membership.index > 0 &&',
+        file: 'raft/roles/transition.ts',
+        find: 'isChanging:\n      state.membership.index > 0 &&',
         replace: 'isChanging: false &&',
       },
     ],
@@ -189,7 +189,7 @@ const bugs: readonly Mutant[] = [
     seen: 'etcd-io/etcd #19557',
     edits: [
       {
-        file: 'replica/boot.js',
+        file: 'replica/boot.ts',
         find: 'encodeConfiguration,\n',
         replace: `encodeConfiguration: (configuration) => {
           const { voters, learners, outgoing } = configuration;
@@ -210,8 +210,8 @@ const bugs: readonly Mutant[] = [
     seen: 'etcd-io/etcd #21694',
     edits: [
       {
-        file: 'raft/membership/change.js',
-        find: "of configuration.learners)\n        members.set(id, 'learner');",
+        file: 'raft/membership/change.ts',
+        find: "of configuration.learners) members.set(id, 'learner');",
         replace: `of configuration.learners)
           members.set(id, changes.some((change) => change.id === id) ? 'learner' : 'voter');`,
       },
@@ -227,17 +227,17 @@ const bugs: readonly Mutant[] = [
     scenario: grownToFive,
     edits: [
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'source.version !== this.#version',
         replace: 'false',
       },
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'memberBitsOf(node) >>> known !== 0',
         replace: 'false',
       },
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'isQuorumOf(node, promised)',
         replace: "2 * promised.toString(2).replaceAll('0', '').length > known",
       },

@@ -56,7 +56,7 @@ export const memory: readonly Mutant[] = [
     scenario: allEndAtOnce,
     edits: [
       {
-        file: 'state-machine/snapshot/partial-snapshot.js',
+        file: 'state-machine/snapshot/partial-snapshot.ts',
         find: 'history.pin(owner, from);',
         replace: '',
       },
@@ -71,7 +71,7 @@ export const memory: readonly Mutant[] = [
     scenario: behindPartialSnapshots,
     edits: [
       {
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'this.#bounds.current.isPartial ? undefined :',
         replace: '',
       },
@@ -87,7 +87,7 @@ export const memory: readonly Mutant[] = [
     scenario: behindPartialSnapshots,
     edits: [
       {
-        file: 'replica/snapshots/partial-checkpoints.js',
+        file: 'replica/snapshots/partial-checkpoints.ts',
         find: '(this.#newest && this.#isFullSnapshotAwaited)',
         replace: 'false',
       },
@@ -103,7 +103,7 @@ export const memory: readonly Mutant[] = [
     scenario: spoiledBehindTheCache,
     edits: [
       {
-        file: 'storage/wal/disk-log.js',
+        file: 'storage/wal/disk-log.ts',
         find: 'isEntryAt(record, row, directoryId)',
         replace: 'true',
       },

@@ -56,8 +56,8 @@ export const outcomes: readonly Mutant[] = [
     scenario: thrownInLine,
     edits: [
       {
-        file: 'api/transactions/commit.js',
-        find: 'if (!writes.isEmpty)\n            this.#write = request;',
+        file: 'api/transactions/commit.ts',
+        find: 'if (!writes.isEmpty) this.#write = request;',
         replace: 'this.#write = request;',
       },
     ],
@@ -67,7 +67,7 @@ export const outcomes: readonly Mutant[] = [
     pitfall: 50,
     title: 'a transaction whose callback throws still commits the writes made before the error',
     seen: 'any transaction without rollback',
-    edits: [{ file: 'api/transactions/transaction.js', find: 'run.writes.clear();', replace: ';' }],
+    edits: [{ file: 'api/transactions/transaction.ts', find: 'run.writes.clear();', replace: ';' }],
   },
   {
     id: 'outcome-of-the-thrown',
@@ -78,7 +78,7 @@ export const outcomes: readonly Mutant[] = [
     seen: release,
     edits: [
       {
-        file: 'api/transactions/commit.js',
+        file: 'api/transactions/commit.ts',
         find: "outcomeClaimedBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
         replace: 'reason',
       },
@@ -93,7 +93,7 @@ export const outcomes: readonly Mutant[] = [
     seen: release,
     edits: [
       {
-        file: 'api/write-outcome.js',
+        file: 'api/write-outcome.ts',
         find: "outcome === 'rejected' && claimed === 'rejected'",
         replace: "claimed === 'rejected'",
       },
@@ -108,7 +108,7 @@ export const outcomes: readonly Mutant[] = [
     seen: release,
     edits: [
       {
-        file: 'client/leases/holdings.js',
+        file: 'client/leases/holdings.ts',
         find: "reject(failureOf(error, 'rejected'));",
         replace: 'reject(error);',
       },
@@ -123,7 +123,7 @@ export const outcomes: readonly Mutant[] = [
     seen: 'apache/couchdb #3569; CorfuDB #974',
     edits: [
       {
-        file: 'api/write-outcome.js',
+        file: 'api/write-outcome.ts',
         find: 'Math.max(0, this.#inDoubt - 1)',
         replace: '0',
       },
@@ -138,7 +138,7 @@ export const outcomes: readonly Mutant[] = [
     seen: 'any outcome check that only reads, without blocking the pending write',
     edits: [
       {
-        file: 'state-machine/entry-applier.js',
+        file: 'state-machine/entry-applier.ts',
         find: 'if (session && usesSerial)',
         replace: 'if (session && usesSerial && batch.op !== op.claim)',
       },
@@ -152,7 +152,7 @@ export const outcomes: readonly Mutant[] = [
       'discarded its cached response',
     seen: 'any deduplication table that evicts results',
     edits: [
-      { file: 'client/batches/settlement.js', find: 'throw sessionExpired(batch);', replace: '' },
+      { file: 'client/batches/settlement.ts', find: 'throw sessionExpired(batch);', replace: '' },
     ],
   },
   {
@@ -163,12 +163,12 @@ export const outcomes: readonly Mutant[] = [
     scenario: deletedNothing,
     edits: [
       {
-        file: 'client/batches/settlement.js',
+        file: 'client/batches/settlement.ts',
         find: 'const isDone = doneOutcomes.has(code);',
         replace: 'const isDone = doneOutcomes.has(code) && code !== outcome.absent;',
       },
       {
-        file: 'client/batches/settlement.js',
+        file: 'client/batches/settlement.ts',
         find: '[outcome.absent, outcome.repeated]',
         replace: '[outcome.repeated]',
       },
@@ -184,7 +184,7 @@ export const outcomes: readonly Mutant[] = [
     scenario: repeatedLate,
     edits: [
       {
-        file: 'state-machine/sessions/session-table.js',
+        file: 'state-machine/sessions/session-table.ts',
         find: 'this.evicted.add(name, { serial, usedAtMs });',
         replace: ';',
       },
@@ -197,7 +197,7 @@ export const outcomes: readonly Mutant[] = [
     seen: 'etcd-io/etcd #9715',
     edits: [
       {
-        file: 'client/leases/holdings.js',
+        file: 'client/leases/holdings.ts',
         find: 'holding.release().catch(() => undefined);',
         replace: ';',
       },

@@ -1,8 +1,8 @@
 /** Bugs in deciding which process owns a data directory. */
 import type { Mutant } from '../mutant.ts';
 
-const verdict = 'storage/owner/liveness.js';
-const lock = 'storage/owner/lock.js';
+const verdict = 'storage/owner/liveness.ts';
+const lock = 'storage/owner/lock.ts';
 
 const bugs: readonly Mutant[] = [
   {
@@ -27,7 +27,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: 'storage/directory/process-mark.js',
+        file: 'storage/directory/process-mark.ts',
         find: 'if (!isHere || mark.pidSpace',
         replace: "if (!isHere && mark.host === now.host) return 'dead'; if (mark.pidSpace",
       },
@@ -40,7 +40,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: 'base/system/persistent-listener.js',
+        file: 'base/system/persistent-listener.ts',
         find: 'if (!isWanted())',
         replace: 'if (true)',
       },
@@ -64,8 +64,8 @@ const bugs: readonly Mutant[] = [
     seen: 'gastownhall/beads #2933 (with a deleted lock file)',
     edits: [
       {
-        file: 'storage/owner/revocation.js',
-        find: '    detachFiles(new',
+        file: 'storage/owner/revocation.ts',
+        find: 'detachFiles(new',
         replace: '    void (new',
       },
     ],

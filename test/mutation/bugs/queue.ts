@@ -3,7 +3,7 @@ import type { Edit, Mutant } from '../mutant.ts';
 
 const editOf =
   (file: string) =>
-  (find: string, replace: string): Edit => ({ file: `features/queue/${file}.js`, find, replace });
+  (find: string, replace: string): Edit => ({ file: `features/queue/${file}.ts`, find, replace });
 const attempt = editOf('worker/attempt');
 const claims = editOf('worker/claim-loop');
 const finish = editOf('worker/finish');

@@ -9,11 +9,11 @@ const design = "a risk of balsa's design";
 const editOf =
   (file: string) =>
   (find: string, replace: string): Edit => ({ file, find, replace });
-const commit = editOf('state-machine/commands/commit.js');
-const keys = editOf('state-machine/commands/key-commands.js');
-const sender = editOf('client/writes/commit-sender.js');
-const once = editOf('api/writes/once.js');
-const writes = editOf('api/transactions/writes.js');
+const commit = editOf('state-machine/commands/commit.ts');
+const keys = editOf('state-machine/commands/key-commands.ts');
+const sender = editOf('client/writes/commit-sender.ts');
+const once = editOf('api/writes/once.ts');
+const writes = editOf('api/transactions/writes.ts');
 
 /** Responses to the first client are lost until other clients have evicted its session. */
 const forgotten: Scenario = {
@@ -38,7 +38,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'retry-gives-up',
     title: 'a call with the `retry` option still fails when the default request timeout expires',
     seen: design,
-    edits: [editOf('client/core.js')('retry ? Number.POSITIVE_INFINITY : timeoutMs', 'timeoutMs')],
+    edits: [editOf('client/core.ts')('retry ? Number.POSITIVE_INFINITY : timeoutMs', 'timeoutMs')],
   },
   {
     id: 'retry-in-new-session',
@@ -50,7 +50,7 @@ export const safeCalls: readonly Mutant[] = [
     scenario: forgotten,
     edits: [
       sender(
-        '    send(given) {',
+        'send(given: CalledWrite): Promise<Outcome> {',
         `send(write) {
           return this.#once(write).catch((error) => {
             if (!this.#core.engine.retry || error?.code !== 'RAFT_SESSION_EXPIRED') throw error;
@@ -75,7 +75,7 @@ export const safeCalls: readonly Mutant[] = [
       'a transaction commits without checking that its idempotency key (`once`) is still unused',
     seen: 'any system that checks and stores an idempotency key in separate steps',
     edits: [
-      editOf('api/transactions/commit.js')(
+      editOf('api/transactions/commit.ts')(
         'const write = writes.byKey.get(name);',
         'const write = writes.byKey.get(name); if (write?.ttlMs === 86_400_000) continue;',
       ),
@@ -124,8 +124,8 @@ export const safeCalls: readonly Mutant[] = [
     title: 'an atomic write whose check fails still uses up its idempotency key (`once`)',
     seen: release,
     edits: [
-      editOf('api/writes/write.js')("return method !== 'atomic';", 'return true;'),
-      editOf('state-machine/commands/once-command.js')(
+      editOf('api/writes/write.ts')("return method !== 'atomic';", 'return true;'),
+      editOf('state-machine/commands/once-command.ts')(
         'return !tryOrUndefined(',
         'return true || !tryOrUndefined(',
       ),
@@ -163,7 +163,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'range-misses-own-write',
     title: "a range read in a transaction does not see the transaction's own earlier writes",
     seen: design,
-    edits: [editOf('api/transactions/range.js')('Array.from(byKey)', '[]')],
+    edits: [editOf('api/transactions/range.ts')('Array.from(byKey)', '[]')],
   },
   {
     id: 'increment-lost-in-transaction',
@@ -208,7 +208,7 @@ export const safeCalls: readonly Mutant[] = [
       'a key range whose upper bound lies beyond its `prefix` includes keys without that prefix',
     seen: design,
     edits: [
-      editOf('api/key-range.js')(
+      editOf('api/key-range.ts')(
         'lower(prefix && afterPrefix(prefix), lte ? after(lte) : lt)',
         '(lte ? after(lte) : lt) ?? (prefix && afterPrefix(prefix))',
       ),

@@ -11,12 +11,12 @@ export const settings: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: 'replica/boot.js',
+        file: 'replica/boot.ts',
         find: 'machine.promisedTerm =',
         replace: 'machine.budget.own = record.store; machine.promisedTerm =',
       },
       {
-        file: 'state-machine/commands/clock-commands.js',
+        file: 'state-machine/commands/clock-commands.ts',
         find: 'limitTo(settings,',
         replace: 'limitTo({ ...settings, ...budget.own },',
       },
@@ -29,7 +29,7 @@ export const settings: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: 'state-machine/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.ts',
         find: 'new SessionTable(settings, empty.bounds)',
         replace: 'new SessionTable()',
       },

@@ -1,8 +1,8 @@
 /** Bugs in a shared store: the gateway, host failover, and restarting failed nodes. */
 import type { Mutant } from '../mutant.ts';
 
-const healer = 'sharing/peer/healer.js';
-const gateway = 'sharing/gateway/gateway.js';
+const healer = 'sharing/peer/healer.ts';
+const gateway = 'sharing/gateway/gateway.ts';
 const danger = "a risk of balsa's design";
 
 const bugs: readonly Mutant[] = [
@@ -30,7 +30,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa 059256b',
     edits: [
       {
-        file: 'sharing/peer/host-search.js',
+        file: 'sharing/peer/host-search.ts',
         find: 'await sleepWhileBusy(folder, signal)',
         replace: 'false',
       },
@@ -44,7 +44,7 @@ const bugs: readonly Mutant[] = [
     seen: danger,
     edits: [
       {
-        file: 'sharing/gateway/relay.js',
+        file: 'sharing/gateway/relay.ts',
         find: '(this.#lastId % requestIdMax) + 1',
         replace: 'frame.correlationId',
       },

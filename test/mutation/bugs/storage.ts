@@ -20,13 +20,13 @@ export const storage: readonly Mutant[] = [
     scenario: replacedBeforeRestart,
     edits: [
       {
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'this.#change({ lastIndex: keptIndex + entries.length });',
         replace:
           'this.#change({ lastIndex: Math.max(this.lastIndex, keptIndex + entries.length) });',
       },
       {
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'this.#change({ lastIndex: keptIndex });',
         replace: '',
       },
@@ -39,7 +39,7 @@ export const storage: readonly Mutant[] = [
     seen: 'openraft 71a290cd; RedisLabs/raft #49',
     edits: [
       {
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'termBeforeFirst: this.#index.termAt(last) }',
         replace: 'termBeforeFirst: 0 }',
       },
@@ -52,8 +52,8 @@ export const storage: readonly Mutant[] = [
     seen: 'RedisLabs/raft #49; camunda #15046',
     edits: [
       {
-        file: 'replica/boot.js',
-        find: 'if (storage.log.snapshotIndex > 0)\n        restoreSnapshot(storage, machine, bounds.restoreBytes);',
+        file: 'replica/boot.ts',
+        find: 'if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine, bounds.restoreBytes);',
         replace: '',
       },
     ],
@@ -65,7 +65,7 @@ export const storage: readonly Mutant[] = [
     seen: 'logcabin 445f383; nats-server 1fae6111c',
     edits: [
       {
-        file: 'state-machine/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.ts',
         find: 'const { lastClientId, snapshot: rows } = state.sessions;',
         replace:
           'const { lastClientId } = state.sessions; ' +
@@ -81,8 +81,8 @@ export const storage: readonly Mutant[] = [
     scenario: committedInOneMoment,
     edits: [
       {
-        file: 'replica/snapshots/checkpoint.js',
-        find: '#begin(index, purpose) {',
+        file: 'replica/snapshots/checkpoint.ts',
+        find: "#begin(index: number, purpose: 'checkpoint' | 'export'): void {",
         replace: '#begin(at, purpose) { const index = Math.max(at, this.#parts.raft.commitIndex);',
       },
     ],
@@ -95,7 +95,7 @@ export const storage: readonly Mutant[] = [
     scenario: tailBeyondSnapshot,
     edits: [
       {
-        file: 'storage/memory/memory-storage.js',
+        file: 'storage/memory/memory-storage.ts',
         find: 'const continues = this.termAt(index) === term;',
         replace: 'const continues = index <= this.lastIndex;',
       },
@@ -109,13 +109,13 @@ export const storage: readonly Mutant[] = [
     scenario: { ...partsTwice, seed: 113 },
     edits: [
       {
-        file: 'raft/snapshot.js',
+        file: 'raft/snapshot.ts',
         find: 'if (snapshotIndex <= state.commitIndex) {',
         replace: 'if (snapshotIndex < 0) {',
       },
       // Without this edit, superseded parts are discarded before they are collected.
       {
-        file: 'raft/snapshot.js',
+        file: 'raft/snapshot.ts',
         find: 'if (outbox.snapshotParts.length === 0)',
         replace: '',
       },
@@ -129,7 +129,7 @@ export const storage: readonly Mutant[] = [
     scenario: twoSnapshots,
     edits: [
       {
-        file: 'raft/snapshot.js',
+        file: 'raft/snapshot.ts',
         find:
           'known?.from === message.from && ' +
           'known.index === snapshotIndex && known.term === snapshotTerm',
@@ -144,12 +144,12 @@ export const storage: readonly Mutant[] = [
     seen: 'openraft dba24036',
     edits: [
       {
-        file: 'replica/applier.js',
+        file: 'replica/applier.ts',
         find: 'incoming.reader.finish();',
         replace: ';',
       },
       {
-        file: 'replica/applier.js',
+        file: 'replica/applier.ts',
         find: 'this.#loading = replaceState(storage, machine, stepBytes);',
         replace: ';',
       },
@@ -163,7 +163,7 @@ export const storage: readonly Mutant[] = [
     scenario: partLost,
     edits: [
       {
-        file: 'raft/snapshot.js',
+        file: 'raft/snapshot.ts',
         find: 'timers.now - sentAt >= options.electionTicksMin',
         replace: 'false',
       },
@@ -176,12 +176,12 @@ export const storage: readonly Mutant[] = [
     seen: '@usex/raft; braft #91',
     edits: [
       {
-        file: 'replica/applier.js',
+        file: 'replica/applier.ts',
         find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
         replace: 'while (this.#lastApplied < storage.log.lastIndex && bytesLeft > 0) {',
       },
       {
-        file: 'replica/applier.js',
+        file: 'replica/applier.ts',
         find: 'raft.applied(this.#lastApplied);',
         replace: 'raft.applied(Math.min(this.#lastApplied, raft.commitIndex));',
       },

@@ -11,7 +11,7 @@ export const store: readonly Mutant[] = [
     seen: 'etcd3 for Node.js, when a connection breaks; any barrier that reads and then watches',
     edits: [
       {
-        file: 'replica/watches/watch-feed.js',
+        file: 'replica/watches/watch-feed.ts',
         find: 'const next = history.after(Math.max(since, available));',
         replace: 'const next = history.end;',
       },
@@ -24,7 +24,7 @@ export const store: readonly Mutant[] = [
     seen: 'etcd-io/etcd #2660; Redis keys after a failover',
     edits: [
       {
-        file: 'replica/node-clock.js',
+        file: 'replica/node-clock.ts',
         find: 'return this.#options.startedAtMs + this.#core.ticks',
         replace: 'return this.#core.ticks',
       },
@@ -39,7 +39,7 @@ export const store: readonly Mutant[] = [
     seen: 'any lock-free reader that does not validate what it read',
     edits: [
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);',
         replace:
           '(this.kept ??= new Map()).get(hash) ?? publishedVersion(leader, key); ' +
@@ -55,14 +55,14 @@ export const store: readonly Mutant[] = [
     seen: 'any batch of writes without a transaction',
     edits: [
       {
-        file: 'state-machine/commands/commit.js',
+        file: 'state-machine/commands/commit.ts',
         find: 'const code = changeKey(contents, batch, time);',
         replace:
           'if (progress.isChanged) contents.records.revision += 1; ' +
           'const code = changeKey(contents, batch, time);',
       },
       {
-        file: 'state-machine/commands/commit.js',
+        file: 'state-machine/commands/commit.ts',
         find: 'keyEnd, valueEnd, 0);',
         replace: 'keyEnd, valueEnd, 0); if (valueEnd + 8 < batch.batchEnd) records.revision += 1;',
       },
@@ -75,12 +75,12 @@ export const store: readonly Mutant[] = [
     seen: 'any leader that serves cached state without confirming its leadership',
     edits: [
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'let promised = 0;',
         replace: 'return true; let promised = 0;',
       },
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: '!this.#isAnyNodeAhead(present)',
         replace: 'true',
       },
@@ -95,7 +95,7 @@ export const store: readonly Mutant[] = [
     seen: 'slatedb/slatedb #1810; apache/kvrocks #519',
     edits: [
       {
-        file: 'client/reads/memory-reads.js',
+        file: 'client/reads/memory-reads.ts',
         find: 'values.push(this.#decode(reader, key, length));',
         replace: 'values.push(this.#decode(reader, key, length)); reader.begin();',
       },
@@ -110,13 +110,13 @@ export const store: readonly Mutant[] = [
     seen: 'facebook/rocksdb #5147',
     edits: [
       {
-        file: 'state-machine/reader.js',
+        file: 'state-machine/reader.ts',
         find: 'version === 0 || revisionOf(leader, version) <= revision',
         replace: 'true',
       },
       // Without this edit, a transaction detects the bug and retries its reads forever.
       {
-        file: 'api/transactions/run-reader.js',
+        file: 'api/transactions/run-reader.ts',
         find: 'if (this.narrowTo(observation))',
         replace: 'if (this.narrowTo(observation) || seen)',
       },
@@ -131,7 +131,7 @@ export const store: readonly Mutant[] = [
     scenario: { ...drawScenario(86), seed: 101 },
     edits: [
       {
-        file: 'client/reads/message-reads.js',
+        file: 'client/reads/message-reads.ts',
         find: 'read.revision >= present',
         replace: 'true',
       },
@@ -146,7 +146,7 @@ export const store: readonly Mutant[] = [
     seen: 'etcd-io/etcd #7331',
     edits: [
       {
-        file: 'client/reads/memory-reads.js',
+        file: 'client/reads/memory-reads.ts',
         find: '? reader.present : undefined',
         replace: '? reader.present : 0',
       },
@@ -158,7 +158,7 @@ export const store: readonly Mutant[] = [
     seen: 'any fast path that omits a rule of the slow path',
     edits: [
       {
-        file: 'state-machine/keys/records.js',
+        file: 'state-machine/keys/records.ts',
         find: 'createRevision <= 0 || memory.words[2 * before + versionWord.lease] !== 0',
         replace: 'createRevision === 0',
       },
@@ -172,8 +172,8 @@ export const store: readonly Mutant[] = [
     seen: 'trees with prefix compression',
     edits: [
       {
-        file: 'state-machine/keys/key-block.js',
-        find: 'if (first === 0)\n            this.#shared = sharedBytesMax;',
+        file: 'state-machine/keys/key-block.ts',
+        find: 'if (first === 0) this.#shared = sharedBytesMax;',
         replace: 'this.#shared = sharedBytesMax; if (first === 0) return;',
       },
     ],
